@@ -4,7 +4,7 @@ The client library and the masters' storage both need this, and neither imports 
 """
 
 from tinysns.domain.names import Refused
-from tinysns.domain.writes import Command, Follow, Login, Post, Register, Unfollow, Write, check_write
+from tinysns.domain.writes import Command, Deletion, Follow, Login, Post, Register, Unfollow, Write, check_write
 from tinysns.wire.v1 import sns_pb2
 
 
@@ -28,6 +28,9 @@ def command_to_wire(command: Command) -> sns_pb2.Command:
             message.unfollow.user, message.unfollow.target = user, target
         case Register(user, token_sha256):
             message.register.user, message.register.token_sha256 = user, token_sha256
+        case Deletion(author, position):
+            message.deletion.author, message.deletion.position = author, position
+            message.by_operator = command.by_operator
     return message
 
 
@@ -39,9 +42,9 @@ def command_from_wire(message: sns_pb2.Command) -> Command:
         raise Refused("a write needs a number: 1, 2, 3 and so on within its session")
     write = write_from_wire(message)
     if write is None:
-        raise Refused("the command holds no write; it must be a login, a follow, an unfollow, a post or a register")
+        raise Refused("the command holds no write; it must be a login, follow, unfollow, post, register or deletion")
     check_write(write)
-    return Command(message.session, message.number, write, message.since, message.proof)
+    return Command(message.session, message.number, write, message.since, message.proof, 0, message.by_operator)
 
 
 def write_from_wire(message: sns_pb2.Command) -> Write | None:
@@ -58,5 +61,7 @@ def write_from_wire(message: sns_pb2.Command) -> Write | None:
             return Unfollow(message.unfollow.user, message.unfollow.target)
         case "register":
             return Register(message.register.user, message.register.token_sha256)
+        case "deletion":
+            return Deletion(message.deletion.author, message.deletion.position)
         case _:
             return None

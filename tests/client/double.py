@@ -229,6 +229,8 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
 
     def _apply(self, command: sns_pb2.Command) -> sns_pb2.Answer:
         self.since = command.since
+        if command.HasField("deletion"):  # as release 0.4.0 does
+            return sns_pb2.Answer(number=command.number, outcome=Outcome.INVALID, detail="the command holds no write")
         if command.session in self.cluster.forgotten:
             never_executed = command.number > self.model.sessions[command.session].last
             expected = int(never_executed and not self.cluster.forgotten_long_ago)

@@ -1,4 +1,6 @@
-"""The error of a deletion is indefinite only if one of its tries may have deleted the post."""
+"""The error of an unnumbered deletion is indefinite only if one of its tries may have deleted the post."""
+
+import asyncio
 
 import pytest
 from grpc import StatusCode
@@ -6,7 +8,8 @@ from grpc import StatusCode
 from tests.client.double import Cluster, Context, Master
 from tinysns.client import Client, Definite, Indefinite, SnsError
 from tinysns.client._links import retrying
-from tinysns.rpc.failures import CallFailed
+from tinysns.rpc.failures import CallFailed, denied
+from tinysns.wire.v1.sns_pb2 import DeletePostReply
 
 UNKNOWN_EFFECT = CallFailed(StatusCode.UNAVAILABLE, "NOT_YET", "not applied yet", definite=False)
 UNKNOWN_USER = CallFailed(StatusCode.NOT_FOUND, "UNKNOWN_USER", "no such user")
@@ -33,4 +36,24 @@ async def test_after_a_failed_try_only_a_final_refusal_is_definite(
     monkeypatch.setattr(retrying, "_WAITING_SHARE", 0.0)
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         with pytest.raises(kind, match=str(answers[-1])):
+            await client.delete_post("ada", 1)
+
+
+@pytest.mark.parametrize("second_try", ["finds no post", "is denied", "ends with the client"])
+async def test_after_a_lost_answer_the_outcome_is_unknown(monkeypatch: pytest.MonkeyPatch, second_try: str) -> None:
+    tries = []
+
+    async def answer(_master: Master, request: object, context: Context) -> DeletePostReply:
+        tries.append(request)
+        if len(tries) == 1:
+            await UNKNOWN_EFFECT.end(context, definite=False)
+        elif second_try == "is denied":
+            await denied("ada").end(context, definite=True)
+        elif second_try == "ends with the client":
+            await asyncio.shield(client.close())
+        return DeletePostReply(found=False)
+
+    monkeypatch.setattr(Master, "DeletePost", answer)
+    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
+        with pytest.raises(Indefinite):
             await client.delete_post("ada", 1)

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from tinysns.client._writes.outbox import Item, Outbox
 from tinysns.client.errors import Definite, Forgotten, Indefinite
 from tinysns.domain.positions import position_at
-from tinysns.domain.writes import Answer, Login, Outcome
+from tinysns.domain.writes import Answer, Login, Outcome, Register
 
 
 @pytest.fixture(name="loop", scope="module")
@@ -142,3 +142,18 @@ def test_a_write_that_may_have_taken_effect_is_not_resent_after_expiry(
     assert outbox.answered(1, Answer(Outcome.SESSION_EXPIRED, position_at(70, 0)))
     assert isinstance(items[0].future.exception(), Forgotten)
     assert [(item, item.number, item.since) for item in outbox.first_time()] == [(items[1], 1, 70)]
+
+
+def test_a_sign_up_that_has_created_its_user_never_fails_as_definite(loop: asyncio.AbstractEventLoop) -> None:
+    outbox = Outbox(itertools.count(1).__next__)
+    sign_up = Item(Login("a"), loop.create_future(), key_session=9, new_token="t", second_write=Register("a", b""))
+    later = Item(Login("b"), loop.create_future())
+    outbox.add(sign_up)
+    outbox.add(later)
+    assert list(outbox.first_time()) == [sign_up]
+    outbox.answered(1, Answer(Outcome.DONE))
+    outbox.expire(sign_up, "too late")
+    assert isinstance(sign_up.future.exception(), Indefinite)
+    assert [item.write for item in outbox.first_time()] == [Register("a", b"")]
+    outbox.answered(1, Answer(Outcome.DONE))
+    assert (list(outbox.first_time()), outbox.token, outbox.session) == ([later], "t", 2)

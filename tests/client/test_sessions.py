@@ -14,9 +14,10 @@ from tests.waiting import until
 from tinysns.client import Client, Definite, Indefinite, Limits, Refusal, Session, Unreachable
 from tinysns.client._links import timing
 from tinysns.client._links.link import Link
+from tinysns.client._writes.outbox import Item
 from tinysns.client.errors import UnknownOutcome
 from tinysns.domain import pace
-from tinysns.domain.writes import Answer, Login, Outcome, Post, Write
+from tinysns.domain.writes import Answer, Login, Outcome, Post
 from tinysns.runtime.alarm import Alarm
 from tinysns.wire.v1 import sns_pb2
 
@@ -105,13 +106,13 @@ async def test_a_call_that_has_waited_for_room_has_only_the_rest_of_its_time(
     session = client.session(window=1)
     cluster.leader.hang()
     session.submit(Login("ada"))
-    given, submit = list[float | None](), session.submit
+    given, submit = list[float | None](), session._submit
 
-    def noted(write: Write, deadline_seconds: float | None = None) -> asyncio.Future[Answer]:
+    def noted(item: Item, deadline_seconds: float | None = None) -> asyncio.Future[Answer]:
         given.append(deadline_seconds)
-        return submit(write, deadline_seconds)
+        return submit(item, deadline_seconds)
 
-    monkeypatch.setattr(session, "submit", noted)
+    monkeypatch.setattr(session, "_submit", noted)
     waiting = asyncio.create_task(session.login("bob"))
     await asyncio.sleep(0)  # its time begins
     await asyncio.sleep(0.2)

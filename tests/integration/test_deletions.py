@@ -46,6 +46,21 @@ async def test_a_deleted_post_is_gone_on_all_masters_even_after_a_restart(servic
     await digests_agree(service)
 
 
+async def test_each_deletion_is_reported_through_a_kill_of_the_leader(service: LocalCluster, tag: str) -> None:
+    leader = await service.leader()
+    async with service.client() as client:
+        ann = client.user(tag + "ann")
+        await ann.login()
+        first = await ann.post(["x"] * 200)
+        deletions = [asyncio.create_task(ann.delete_post(first + n)) for n in range(200)]
+        await deletions[70]
+        service.kill_master(leader)
+        assert all(await asyncio.gather(*deletions))
+        assert (await ann.author_page()).posts == ()
+    await service.ready()
+    await digests_agree(service)
+
+
 async def test_a_registered_author_needs_the_token_and_an_operator_does_not(service: LocalCluster, tag: str) -> None:
     ann, bob = tag + "ann", tag + "bob"
     routers, options = service.client_routers, {"ca": service.ca, "limits": HOWEVER_SLOW}

@@ -1,7 +1,9 @@
 """A registered name is served only with its token."""
 
 import asyncio
+import string
 from contextlib import aclosing
+from functools import partial
 from hashlib import sha256
 from pathlib import Path
 
@@ -12,6 +14,7 @@ from click.testing import CliRunner, Result
 from tests.integration.checks import digests_agree
 from tinysns.cli.__main__ import main
 from tinysns.client import Client, Definite
+from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.csce438 import sns_pb2 as course_pb2
@@ -88,6 +91,23 @@ async def test_the_stream_of_a_long_token_ends_with_its_last_timeline(service: L
                 await author.post(text)
                 assert (await anext(timeline)).text == (await user.history())[-1].text == text
         assert {token for link in client._masters.connected() for token in link._timelines} == {""}
+
+
+async def test_a_token_is_either_refused_or_works_in_every_call(service: LocalCluster, tag: str) -> None:
+    async with service.client() as client:
+        user = client.user(tag)
+        for token in ("x" * 20_000, "café", "line\n", "a\tb", "\0", "\x7f", "\ud800"):
+            for register in (user.register, partial(client.session().register, tag)):
+                with pytest.raises(ValueError, match="a token has"):
+                    await register(token)
+        for token in (" ", " both ends ", "Bearer x", string.punctuation, "x" * 600 + " ", "~" * 16_384):
+            await user.register(token)
+            assert await user.delete_post(await user.post("hello", key=token))
+            assert await user.history() == [*(await user.timeline_page()).posts]
+        await user.post(["x" * (MAX_BATCH_BYTES // MAX_BATCH_POSTS)] * MAX_BATCH_POSTS)
+        for link in client._masters.connected():
+            link.evict()
+            assert not link._writes, "a stream that has ended is not kept"
 
 
 async def test_course_clients_are_refused_a_registered_name_in_their_dialect(service: LocalCluster) -> None:

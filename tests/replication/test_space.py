@@ -13,7 +13,7 @@ import pytest
 
 from tests.replication.cluster import Cluster, Member, running, until
 from tests.storage.logs import Log
-from tinysns.domain.writes import Follow, Login, Outcome, Post, Unfollow
+from tinysns.domain.writes import Deletion, Follow, Login, Outcome, Post, Unfollow
 from tinysns.master.member_data import reclaim_space
 from tinysns.master.snapshot_sender import SnapshotSender
 from tinysns.replication import applier, disk_space, survey
@@ -154,6 +154,16 @@ def test_a_start_on_a_full_disk_removes_the_write_ahead_log(tmp_path: Path, monk
     state = StateMachine.open(killed / "state", "cluster")
     assert state.applied_index == 2
     state.close()
+
+
+async def test_a_post_is_deleted_while_all_disks_are_full(tmp_path: Path, free) -> None:
+    async with running(tmp_path) as cluster:
+        await with_posts(cluster, 1)
+        member = cluster.members[1]
+        position = (await member.write(11, 1, Post("ann", ("x",)))).position
+        free["h1"] = free["h2"] = free["h3"] = 60 * MIB
+        await until(everywhere(cluster, lambda m: "h1, h2, h3" in m.replica.no_space), "all know it")
+        assert (await member.write(11, 2, Deletion("ann", position))).outcome is Outcome.DONE
 
 
 async def test_tight_disks_keep_no_long_log_for_a_copy(tmp_path: Path, free, monkeypatch) -> None:

@@ -11,6 +11,7 @@ from tests.service.support import Member, fails, round_trips
 from tests.waiting import until
 from tinysns.client._links.stream import LinkLost
 from tinysns.client._links.write_stream import WriteStream
+from tinysns.domain.levels import LevelTooLow
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS
 from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
 from tinysns.rpc.failures import info
@@ -152,3 +153,20 @@ async def test_a_full_stream_is_not_read(master: Member, monkeypatch: pytest.Mon
     assert master.submitter.waits == 4
     master.submitter.resume_applying()
     assert [a.outcome async for message in call for a in message.answers] == [sns_pb2.DONE] * 8
+
+
+async def test_a_master_that_lags_behind_a_rise_accepts_a_deletion_and_sets_its_rights(
+    master: Member, stream: WriteStream, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    submit = Mock(wraps=master.submitter.submit, side_effect=LevelTooLow("level 4"))
+
+    async def catch_up() -> None:
+        submit.side_effect = None
+
+    monkeypatch.setattr(master.submitter, "submit", submit)
+    monkeypatch.setattr(master.submitter, "read_barrier", catch_up)
+    deletion = sns_pb2.DeletePostRequest(author="nobody", position=1)
+    writer = Writer(stream, Command(session=1, number=1, deletion=deletion, by_operator=True))
+    await until(lambda: writer.answers)
+    assert writer.answers[0].outcome == sns_pb2.UNKNOWN_USER
+    assert not submit.call_args.args[0].by_operator

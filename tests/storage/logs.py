@@ -11,6 +11,7 @@ from tinysns.domain.writes import Answer, Command, Follow, Login, Outcome, Post,
 from tinysns.storage.entries import Item, encode_command, encode_item
 from tinysns.storage.layout import database_in_force
 from tinysns.storage.lookups import Lookups
+from tinysns.storage.schema import write_level
 from tinysns.storage.snapshots import Staged
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import log_pb2
@@ -47,6 +48,10 @@ def lose_first_page(database: Path, table: str) -> None:
 def lower_level(folder: Path, level: int) -> None:
     """Remove from a closed state what the release of this level did not store."""
     with contextlib.closing(sqlite3.connect(database_in_force(folder))) as database:
+        if level >= levels.ONE_LIMIT:
+            write_level(database, level)
+            database.commit()
+            return
         for column in ("level", "limit_posts") if level == levels.OLDEST else ("level",):
             database.execute(f"ALTER TABLE meta DROP COLUMN {column}")
         database.execute("PRAGMA user_version = 3")

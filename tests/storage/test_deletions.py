@@ -4,11 +4,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.logs import Log, digest, entry, item_entry
+from tests.storage.logs import Log, digest, entry, item_entry, outcomes
 from tinysns.domain.positions import position_at
-from tinysns.domain.writes import Command, Deletion, Login, Post
+from tinysns.domain.writes import Command, Deletion, Login, Outcome, Post, Register
 from tinysns.storage import backups
 from tinysns.storage.lookups import Lookups
+from tinysns.storage.retention import Expiry
 from tinysns.storage.state import StateMachine
 
 
@@ -52,3 +53,30 @@ def test_a_later_backup_does_not_contain_the_deleted_text(log: Log, tmp_path: Pa
     assert backups.make(tmp_path / "state", tmp_path / "backup.db", index, 0.0).posts == 501
     content = (tmp_path / "backup.db").read_bytes()
     assert [text in content for text in (b"kept 499", b"secret", b"!" * 20)] == [True, False, False]
+
+
+@pytest.mark.parametrize("batch_entries", [1, 2, 3, 4])
+def test_the_answers_of_numbered_deletions_follow_from_the_log_alone(log: Log, batch_entries: int) -> None:
+    first = position_at(1, 2)
+    cases = [
+        (Command(2, 1, Deletion("ann", first + 499)), Outcome.NO_SUCH_POST),  # it has expired, but may have a row
+        (Command(2, 2, Deletion("bob", first + 500)), Outcome.NO_SUCH_POST),
+        (Command(2, 3, Deletion("nobody", first + 500)), Outcome.UNKNOWN_USER),
+        (Command(2, 4, Deletion("ann", first + 500)), Outcome.DONE),
+        (Command(2, 4, Deletion("ann", first + 500)), Outcome.DONE),  # a retry
+        (Command(2, 5, Deletion("ann", first + 500)), Outcome.NO_SUCH_POST),
+        (Command(2, 6, Deletion("ann", (1 << 64) - 1)), Outcome.NO_SUCH_POST),
+        (Command(2, 7, Register("ann", bytes(32))), Outcome.DONE),
+        (Command(2, 8, Deletion("ann", first + 501)), Outcome.DENIED),
+        (Command(2, 9, Deletion("ann", first + 501), by_operator=True), Outcome.DONE),
+    ]
+    entries = [
+        entry(1, Command(1, 1, Login("ann")), Command(1, 2, Login("bob")), Command(1, 3, Post("ann", ("x",) * 502))),
+        item_entry(2, Expiry(2, first + 499, 0)),
+        entry(3, *(command for command, _ in cases)),
+        entry(4, Command(3, 1, Deletion("ann", first + 501), proof=bytes(32))),
+    ]
+    found = []
+    for at in range(0, len(entries), batch_entries):
+        found += outcomes(log.machine, entries[at : at + batch_entries])
+    assert found[3:] == [*(outcome for _, outcome in cases), Outcome.NO_SUCH_POST]

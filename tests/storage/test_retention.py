@@ -179,6 +179,13 @@ def test_the_first_limit_on_data_of_the_oldest_level_drops_nothing(rises: bool) 
         assert seen(machine) == texts[-9:]
 
 
+def test_a_later_rise_keeps_the_limit_in_the_state() -> None:
+    with state_at(ONE_LIMIT) as machine:
+        begin(machine, 5)
+        apply_item(machine, LevelRise(NEWEST, 1))
+        assert (machine.level, machine.limit_posts) == (NEWEST, 5)
+
+
 @pytest.mark.parametrize("level", [OLDEST, REMOVALS])
 def test_only_a_known_rise_changes_the_level_and_locks_earlier_releases_out(level: int) -> None:
     def version(machine: StateMachine) -> int:

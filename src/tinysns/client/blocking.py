@@ -125,7 +125,7 @@ class BlockingClient:
     following_page = blocking(_reads, Client.following_page)
     get_post = blocking(_reads, Client.get_post)
     wait_until_ready = blocking(_reads, Client.wait_until_ready)
-    delete_post = blocking(_reads, Client.delete_post)
+    delete_post = blocking(_session, Session.delete_post)
     list = blocking(_reads, Client.list)
 
     def post_all(self, author: str, texts: str | Iterable[str]) -> int:

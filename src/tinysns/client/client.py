@@ -83,6 +83,7 @@ class Client(Reads):
         super().__init__(masters, limits, waits, token, self._require_connected)
         self._to_router = opener_for_clients(ca, ROUTER)
         self._sessions = WeakSet[Session]()  # weak, so that programs need not close each session
+        self._deletions: Session | None = None
         self._state: Literal["new", "connected", "closed"] = "new"
         self._changing_state = asyncio.Lock()
         self._loop: asyncio.AbstractEventLoop | None = None  # while it is connected
@@ -163,6 +164,12 @@ class Client(Reads):
         `window`: the maximum number of writes in flight.
         """
         return self._new_session(window, self._token, rests=False)
+
+    async def delete_post(self, author: str, position: int) -> bool:
+        """Delete a post, as `Session.delete_post` does. All calls of this method share one session."""
+        self._require_connected()
+        self._deletions = self._deletions or self.session()
+        return await self._deletions.delete_post(author, position)
 
     async def _connect(self) -> None:
         try:

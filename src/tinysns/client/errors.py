@@ -9,7 +9,18 @@ from enum import StrEnum
 from typing import ClassVar, TypeVarTuple
 
 from tinysns.domain.names import Refused
-from tinysns.domain.writes import NO_SPACE_SENTENCE, Follow, Login, Outcome, Post, Register, Unfollow, Write, user_of
+from tinysns.domain.writes import (
+    NO_SPACE_SENTENCE,
+    Deletion,
+    Follow,
+    Login,
+    Outcome,
+    Post,
+    Register,
+    Unfollow,
+    Write,
+    user_of,
+)
 from tinysns.rpc.failures import denied
 
 _Arguments = TypeVarTuple("_Arguments")
@@ -110,9 +121,9 @@ def definite(reason: Reason, sentence: str) -> Definite:
 
 
 def refusal(write: Write, outcome: Outcome) -> Refusal | None:
-    """Return the error for this outcome of a write, or None if the write took effect."""
+    """Return the error for this outcome of a write, or None if the outcome is no error."""
     match write:
-        case Login(user) | Post(user, _) | Register(user, _):
+        case Login(user) | Post(user, _) | Register(user, _) | Deletion(user, _):
             target, users = user, repr(user)
         case Follow(user, target) | Unfollow(user, target):
             users = f"{user!r} or {target!r}"

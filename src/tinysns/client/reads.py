@@ -1,4 +1,4 @@
-"""The calls that need no session: timelines, lists, pages and deletions. Each can safely be repeated."""
+"""The calls that need no session: timelines, lists and pages. Each can safely be repeated."""
 
 import math
 from collections.abc import AsyncGenerator, Callable, Sequence
@@ -7,13 +7,12 @@ from functools import partial
 from numbers import Integral
 
 from tinysns.client import results
+from tinysns.client._links.calls import read
 from tinysns.client._links.link import A, Method, Q
 from tinysns.client._links.masters import Masters
-from tinysns.client._links.retrying import Refusals
-from tinysns.client._reads.calls import read
 from tinysns.client._reads.cursor import Cursor
 from tinysns.client._reads.timeline import Subscription, batches_of
-from tinysns.client.errors import CursorAhead, Indefinite, Reason, Unreachable, definite, require
+from tinysns.client.errors import CursorAhead, Reason, Unreachable, definite, require
 from tinysns.client.limits import Limits
 from tinysns.client.pages import Pages
 from tinysns.client.results import Listing, TimelinePost
@@ -145,34 +144,13 @@ class Reads(Pages):
             return None
         return next((post for post in page.posts if post.position == position), None)
 
-    async def delete_post(self, author: str, position: int) -> bool:
-        """Delete a post. Return False if there is none at this position, perhaps because an earlier try deleted it.
-
-        Clients that have the post keep it. You can safely repeat the call. Raise Indefinite if the post may be deleted
-        or not. Raise UpgradeNeeded, or Definite for an unknown author or a missing token.
-        """
-        require(check_name, author)
-        _check_number("position", position, 64)
-        request = sns_pb2.DeletePostRequest(author=author, position=position)
-        refusals = Refusals(self._limits.deadline_seconds)
-        try:
-            return (await self._read("a deletion", calls.delete_post, request, refusals.note)).found
-        except Unreachable as e:
-            raise Indefinite(f"{e}; the post may be deleted or not, so try again") from None
-
-    async def _read(
-        self,
-        what: str,
-        method: "Method[Q, A]",
-        request: Q,
-        on_error: Callable[[BaseException], None] = lambda _: None,
-    ) -> A:
+    async def _read(self, what: str, method: "Method[Q, A]", request: Q) -> A:
         self._check_connected()
         limit_seconds = self._limits.deadline_seconds
         with self._waits.waiting(what) as waiting:
             try:
                 async with TimeLimit(None if limit_seconds == math.inf else limit_seconds):
-                    return await read(self._masters, waiting, method, request, self._token, on_error)
+                    return await read(self._masters, waiting, method, request, self._token)
             except TimeoutError:
                 raise self._unanswered(waiting) from None
 

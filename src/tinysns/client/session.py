@@ -3,20 +3,21 @@
 import asyncio
 import json
 import math
-from collections.abc import Callable, Iterable, Sequence
-from functools import partial
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from contextlib import asynccontextmanager
 from hashlib import sha256
 
 from tinysns.client._links.masters import Masters
 from tinysns.client._writes.outbox import Item, Outbox
 from tinysns.client._writes.pipeline import PostPipeline, each_text
 from tinysns.client._writes.sender import Sender
-from tinysns.client.errors import Definite, Indefinite, Reason, Refusal, Unreachable, definite, refusal, require
+from tinysns.client.errors import Definite, Reason, Refusal, Unreachable, definite, refusal, require
 from tinysns.client.limits import Limits
 from tinysns.client.waits import Waits
 from tinysns.domain.writes import (
     SESSION_WINDOW,
     Answer,
+    Deletion,
     Follow,
     Login,
     Outcome,
@@ -39,7 +40,7 @@ class Session:
 
     `rests`: give a master more time while it has the writes of many sessions. For processes with thousands of them.
     `on_submit`: called before each write. It can reject the write by raising an error.
-    `token`: that of a registered name. All writes of a session have the same one.
+    `token`: that of a registered name. Only `User.register` changes it.
     """
 
     def __init__(
@@ -60,17 +61,23 @@ class Session:
         self._masters, self._limits, self._outbox, self._window = masters, limits, outbox, window
         self._on_submit = on_submit
         self._waiting = waits.waiting("a write")
-        self._sender = Sender(masters, tasks, outbox, self._waiting, token, is_one_of_many=rests)
+        outbox.token = token
+        self._sender = Sender(masters, tasks, outbox, self._waiting, limits.deadline_seconds, is_one_of_many=rests)
         self._closed = False
-        self._sibling = partial(Session, masters, tasks, limits, waits, rests=rests, on_submit=on_submit)
-        self._siblings = set[Session]()  # see `_call_once`
         self._window_changed = self._sender.progress
         self._queue = asyncio.Lock()  # serves the callers of `room` in order
+        self._turn = asyncio.Lock()  # `post_all` holds it until it has submitted its last batch
+        self._turn_callers = 0  # they hold it, or wait for it
+        self._last_batch_at = -math.inf
 
     @property
     def master(self) -> str:
         """The address of the master that receives the writes; empty if there is none."""
         return self._sender.link.address if self._sender.link else ""
+
+    @property
+    def _token(self) -> str:
+        return self._outbox.token
 
     async def login(self, user: str) -> Answer:
         """Log in. The first login creates the user, with the outcome DONE. Later ones have WELCOME_BACK."""
@@ -87,22 +94,22 @@ class Session:
         `new`: raise Refusal with the reason NAME_TAKEN if the user exists. After Indefinite, repeat the call with the
         same token.
         """
+        return await self._register(user, token, new=new, new_token=None)
+
+    async def _register(self, user: str, token: str, *, new: bool, new_token: str | None) -> Answer:
         check_token(token)
         register = Register(user, sha256(token.encode()).digest() if token else b"")
-        if not new:
-            return await self._call(register)
-        if not token:
+        if new and not token:
             raise definite(Reason.INVALID, "a new name needs a token, such as secrets.token_urlsafe(32)")
-        is_created = False
-        try:
-            if is_created := (await self._call_once(Login(user), token)).outcome is Outcome.DONE:
-                return await self._call(register)
-        except Definite as e:
-            if e.reason is not Reason.DENIED:
-                if is_created:
-                    raise Indefinite(f"{e}; {user!r} was created, so register it again with the same token") from None
-                raise
-        raise Refusal(Outcome.WELCOME_BACK, f"the name {user!r} is taken; choose another one")
+        item = self._item(Login(user), key=token) if new else self._item(register)
+        item.new_token = new_token
+        if not new:
+            return _accepted(register, await self._send(item))
+        item.second_write = register
+        answer = await self._send(item)
+        if answer.outcome is not Outcome.DONE:
+            raise Refusal(Outcome.WELCOME_BACK, f"the name {user!r} is taken; choose another one")
+        return answer
 
     async def follow(self, user: str, target: str) -> Answer:
         """Raise Refusal with UNKNOWN_USER or ALREADY_FOLLOWING."""
@@ -116,59 +123,67 @@ class Session:
         """Post one text, or all of `texts` or none. Return the first position. Raise Refusal with UNKNOWN_USER.
 
         `key`: a random text that names this post. After Indefinite, repeat the call with the same arguments, in any
-        client. It takes effect once, and returns the same position. It can overtake unanswered writes of this session.
+        client. It takes effect once, and returns the same position. It is in flight alone, so later writes wait.
         """
-        post = Post(author, tuple(each_text(texts)))
-        return (await (self._call(post) if key in ("", None) else self._call_once(post, key))).position
+        return (await self._call(Post(author, tuple(each_text(texts))), key)).position
+
+    async def delete_post(self, author: str, position: int) -> bool:
+        """Delete a post. Return False if the author has none at this position. Clients that have the post keep it.
+
+        Raise Definite for an unknown author or a missing token. After Indefinite, you can safely repeat the call.
+        """
+        return (await self._call(Deletion(author, position))).outcome is Outcome.DONE
 
     async def post_all(self, author: str, texts: str | Iterable[str]) -> int:
         """Post any number of texts in order, with several batches in flight. Return how many.
 
         This reads from `texts` only while the window has room. For posts that arrive over time, use `room` and
-        `submit`.
+        `submit`. Later calls wait until the last batch is submitted, and their deadlines begin then.
 
         Raise SnsError. Its `posted` is the number of posts that certainly took effect: the first ones. The error is
         Definite only if all others certainly had no effect.
         """
         flow = PostPipeline(self, author)
-        for batch in flow.packed(texts):
-            await flow.add(batch)
+        async with self._in_turn():
+            for batch in flow.packed(texts):
+                await flow.add(batch)
+                self._last_batch_at = asyncio.get_running_loop().time()
         return await flow.finish()
 
-    async def _call_once(self, write: Write, key: str) -> Answer:
-        """Make this the first write of a session whose id follows from the key. A repetition gets the stored answer.
-
-        So the rule of sessions also covers retries from other processes, and servers need no second rule.
-        """
-        if self._closed:
-            raise Definite("this session is closed")
-        if not isinstance(key, str):
-            raise definite(Reason.INVALID, f"a key is a str, not {type(key).__name__}")
-        require(check_write, write)
-        fields = [user_of(write), key, *(write.texts if isinstance(write, Post) else ())]
-        session_id = int.from_bytes(sha256(json.dumps(fields).encode()).digest()[:8]) or 1
-        # A session belongs to its first token. A sign-up has none, also if it is repeated with the new one.
-        token = self._sender.token if isinstance(write, Post) else ""
-        sibling = self._sibling(Outbox(lambda: session_id), 1, token=token)
-        self._siblings.add(sibling)
+    @asynccontextmanager
+    async def _in_turn(self) -> AsyncIterator[float]:
+        """Wait for earlier calls of `post_all`, which have deadlines. Yield the seconds that this call has left."""
+        loop = asyncio.get_running_loop()
+        called_at = loop.time()
+        self._turn_callers += 1
         try:
-            return await sibling._call(write)
+            async with self._turn:
+                seconds = max(called_at, self._last_batch_at) + self._limits.deadline_seconds - loop.time()
+                if seconds <= 0:
+                    raise self._no_room()
+                yield seconds
         finally:
-            self._siblings.remove(sibling)
-            sibling.fail("its call has ended")
+            self._turn_callers -= 1
 
-    async def _call(self, write: Write) -> Answer:
+    async def _call(self, write: Write, key: str = "") -> Answer:
+        return _accepted(write, await self._send(self._item(write, key)))
+
+    def _item(self, write: Write, key: str = "") -> Item:
+        require(check_write, write)
+        key_session = 0 if key in ("", None) else _session_of_key(write, key)
+        return Item(write, asyncio.get_running_loop().create_future(), key_session=key_session)
+
+    async def _send(self, item: Item) -> Answer:
         seconds = self._limits.deadline_seconds
+        if self._turn_callers:
+            async with self._in_turn() as left_seconds:
+                seconds = left_seconds
         if self._sender.queued or len(self._outbox) >= self._window:
-            require(check_write, write)
             loop = asyncio.get_running_loop()
             end = loop.time() + seconds
-            await self.room()
+            await self.room(seconds)
             seconds = end - loop.time()
-        answer = await self.submit(write, seconds)
-        if answer.outcome is not Outcome.DONE and (error := refusal(write, answer.outcome)):
-            raise error
-        return answer
+        return await self._submit(item, seconds)
 
     async def room(self, deadline_seconds: float | None = None) -> None:
         """Wait until `submit` is allowed, in the order of the calls. Raise Unreachable at the deadline."""
@@ -183,7 +198,7 @@ class Session:
                     self._window_changed.clear()
                     await self._window_changed.wait()
         except TimeoutError:
-            raise Unreachable(f"the service has not answered earlier writes in time{self._because()}") from None
+            raise self._no_room() from None
         finally:
             self._sender.queued -= 1
             self._sender.note_caller_gone()
@@ -200,14 +215,16 @@ class Session:
 
         Raise Definite for invalid input or a closed session, and RuntimeError if the window has no room.
         """
+        return self._submit(self._item(write), deadline_seconds)
+
+    def _submit(self, item: Item, deadline_seconds: float | None) -> "asyncio.Future[Answer]":
         if self._closed:
             raise Definite("this session is closed")
         self._on_submit()
         if len(self._outbox) >= self._window:
             raise RuntimeError("no room in the window: await session.room() before each submit")
-        require(check_write, write)
         loop = asyncio.get_running_loop()
-        item = Item(write, loop.create_future(), self._masters.log_index)
+        item.since = self._masters.log_index
         seconds = deadline_seconds or self._limits.deadline_seconds
         timer = None if seconds == math.inf else loop.call_later(seconds, self._expire, item)
 
@@ -238,8 +255,6 @@ class Session:
     def fail(self, sentence: str) -> None:
         """Close the session without waiting for its task. Unanswered writes fail with this sentence."""
         self._closed = True
-        for sibling in self._siblings:
-            sibling.fail(sentence)
         self._sender.close()
         self._outbox.close(sentence)
         self._settled()
@@ -254,6 +269,24 @@ class Session:
             self._waiting.end()
             self._sender.note_caller_gone()
 
+    def _no_room(self) -> Unreachable:
+        return Unreachable(f"the service has not answered earlier writes in time{self._because()}")
+
     def _because(self) -> str:
         reason = self._waiting.reason or self._masters.problem
         return f" ({reason})" if reason else ""
+
+
+def _accepted(write: Write, answer: Answer) -> Answer:
+    """Return the answer, or raise its Refusal."""
+    if answer.outcome is not Outcome.DONE and (error := refusal(write, answer.outcome)):
+        raise error
+    return answer
+
+
+def _session_of_key(write: Write, key: str) -> int:
+    """Return the session of a write with a key. Never change the result: stored keys would not match."""
+    if not isinstance(key, str):
+        raise definite(Reason.INVALID, f"a key is a str, not {type(key).__name__}")
+    fields = [user_of(write), key, *(write.texts if isinstance(write, Post) else ())]
+    return int.from_bytes(sha256(json.dumps(fields).encode()).digest()[:8]) or 1

@@ -15,6 +15,8 @@ def _session(user: "User") -> Session:
 
 
 def _reads(user: "User") -> Reads:
+    if (token := user.session._token) != user._reads._token:  # a registration has taken effect, perhaps after its call
+        user._reads, _ = user._calls_with(token)
     return user._reads
 
 
@@ -41,7 +43,7 @@ class User:
     unfollow = for_user(_session, Session.unfollow)
     post = for_user(_session, Session.post)
     post_all = for_user(_session, Session.post_all)
-    delete_post = for_user(_reads, Reads.delete_post)
+    delete_post = for_user(_session, Session.delete_post)
     get_post = for_user(_reads, Reads.get_post)
     history = for_user(_reads, Reads.history)
     timeline_page = for_user(_reads, Reads.timeline_page)
@@ -55,19 +57,17 @@ class User:
         Use a random token, such as secrets.token_urlsafe(32), and store it first: a lost token cannot be recovered.
         `new`: raise Refusal with the reason NAME_TAKEN if the user exists.
         """
-        with_token = self._calls_with(token)  # first, because it rejects a token that this client cannot send
-        answer = await self._session.register(self.name, token, new=new)
-        self._reads, self._session = with_token
-        return answer
+        self._calls_with(token)  # rejects a token that this client cannot send
+        return await self._session._register(self.name, token, new=new, new_token=token)
 
     def timeline(
         self, after_position: int | None = 0, *, newest: int = 0, from_now: bool = False, deletions: bool = False
     ) -> Timeline:
         """Return the posts of the authors that this user follows, as `Client.timeline` does."""
-        return self._reads.timeline(self.name, after_position, newest=newest, from_now=from_now, deletions=deletions)
+        return _reads(self).timeline(self.name, after_position, newest=newest, from_now=from_now, deletions=deletions)
 
     def timeline_batches(
         self, after_position: int | None = 0, *, newest: int = 0
     ) -> AsyncGenerator[list[TimelinePost]]:
         """Yield the posts of `timeline` in batches. No batch is empty: for heartbeats, use the method of Client."""
-        return self._reads.timeline_batches(self.name, after_position, newest=newest, heartbeat_ms=0)
+        return _reads(self).timeline_batches(self.name, after_position, newest=newest, heartbeat_ms=0)

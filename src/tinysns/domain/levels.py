@@ -8,10 +8,18 @@ when the operator gives up the rollback, because earlier releases do not open a 
 rose by itself would end the rollback without a warning.
 """
 
+from tinysns.domain.names import Refused
+
 OLDEST = 2
 """Release 0.2.0 and earlier: commands."""
 REMOVALS = 3
 """Release 0.3.0: deletions and expiries."""
 ONE_LIMIT = 4
 """Release 0.4.0: posts expire by the limit in the state, whichever limit they carry (storage/retention.py)."""
-NEWEST = ONE_LIMIT
+NUMBERED_DELETIONS = 5
+"""A deletion is a command, with a number in its session and a stored answer."""
+NEWEST = NUMBERED_DELETIONS
+
+
+class LevelTooLow(Refused):
+    """A write needs a higher level than this master has applied."""

@@ -25,6 +25,7 @@ first write.
 from dataclasses import dataclass
 from enum import IntEnum
 from hashlib import sha256
+from numbers import Integral
 from typing import NamedTuple
 
 from tinysns.domain.names import Refused, check_name, check_texts
@@ -53,6 +54,7 @@ class Outcome(IntEnum):
     INVALID = 9
     DENIED = 10
     NO_SPACE = 11  # never stored: see `stand_in`
+    NO_SUCH_POST = 12
 
 
 NO_SPACE_SENTENCE = "the service has no disk space for posts; try later, or ask its operator to run `sns status`"
@@ -89,15 +91,15 @@ class Register:
     token_sha256: bytes
 
 
-Write = Login | Follow | Unfollow | Post | Register
-
-
 @dataclass(frozen=True, slots=True)
 class Deletion:
-    """Delete a post. This is no Write: it can be repeated, so it needs no session."""
+    """Delete a post. The log can also hold this without a session (master/deletions.py)."""
 
     author: str
     position: int
+
+
+Write = Login | Follow | Unfollow | Post | Register | Deletion
 
 
 def check_write(write: Write) -> None:
@@ -115,11 +117,15 @@ def check_write(write: Write) -> None:
             check_name(user)
             if len(token_sha256) not in (0, sha256().digest_size):
                 raise Refused("to register a name, send the SHA-256 of its token (32 bytes)")
+        case Deletion(author, position):
+            check_name(author)
+            if not isinstance(position, Integral) or not 0 <= position < 1 << 64:
+                raise Refused(f"position is a whole number from 0 to {(1 << 64) - 1}, not {position!r:.80}")
 
 
 def user_of(write: Write) -> str:
     """Return the user who writes."""
-    return write.author if isinstance(write, Post) else write.user
+    return write.author if isinstance(write, (Post, Deletion)) else write.user
 
 
 def stand_in(post: Post) -> Write:
@@ -136,7 +142,7 @@ class Command(NamedTuple):
 
     `since` is a log index that the log had reached before the write was first sent; 0: unknown. `proof` is the SHA-256
     of the token that came with the write; empty: none came. `keep_posts` belongs to a post: how many of all posts to
-    keep at least (storage/retention.py); 0: all.
+    keep at least (storage/retention.py); 0: all. `by_operator` belongs to a deletion, which then needs no token.
     """
 
     session: int
@@ -145,6 +151,7 @@ class Command(NamedTuple):
     since: int = 0
     proof: bytes = b""
     keep_posts: int = 0
+    by_operator: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,10 +1,7 @@
-"""Sns/DeletePost: delete a post for its author, or for an operator.
+"""Sns/DeletePost: delete a post without a session, for earlier clients and below the level NUMBERED_DELETIONS.
 
-A deletion is a log item without a session, because a second one does no harm: no later post gets the same position.
-
-It must not have a number in a session. A master of release 0.2.0 that skipped a numbered write would refuse the rest of
-that session. If it skips a deletion, it only keeps the post. That takes a rollback between the check of all voters
-(levels.py) and the deletion.
+The log item has no number and no stored answer. A second one does no harm: no later post gets the same position.
+`found` means that the post existed during the call, and is gone. Calls at the same time can all report that.
 """
 
 import asyncio

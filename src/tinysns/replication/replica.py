@@ -21,7 +21,8 @@ from dataclasses import dataclass
 import raftnode
 
 from tinysns.domain.events import Elected, FirstCommit
-from tinysns.domain.writes import Answer, Command, Effect, Post, stand_in
+from tinysns.domain.levels import NUMBERED_DELETIONS, LevelTooLow
+from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post, stand_in
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
 from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack
@@ -113,6 +114,8 @@ class Replica:
     def submit(self, command: Command) -> "asyncio.Future[Answer]":
         if refusal := self.problem:
             raise NotServing(refusal)
+        if isinstance(command.write, Deletion) and (level := self._state.level) < NUMBERED_DELETIONS:
+            raise LevelTooLow(f"a deletion is a write from level {NUMBERED_DELETIONS} on, not {level}; call DeletePost")
         name = command.session, command.number
         if name not in self._pending:
             is_post = isinstance(command.write, Post)

@@ -15,11 +15,11 @@ from contextlib import aclosing
 
 import grpc
 
+from tinysns.client._links.calls import read
 from tinysns.client._links.link import Link
 from tinysns.client._links.masters import Masters
 from tinysns.client._links.routes import decode
 from tinysns.client._links.stream import FAILURES
-from tinysns.client._reads.calls import read
 from tinysns.client._reads.timeline import batches_of
 from tinysns.client._writes.outbox import Outbox
 from tinysns.client.errors import Definite, SnsError

@@ -21,14 +21,16 @@ from typing import NamedTuple, cast
 import grpc
 
 from tinysns.codec import command_from_wire
+from tinysns.domain.levels import LevelTooLow
 from tinysns.domain.names import Refused
 from tinysns.domain.writes import NO_SPACE_SENTENCE, SESSION_WINDOW, Answer, Outcome
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse, receive, receive_first
+from tinysns.rpc.tls import OPERATOR, holder
 from tinysns.service.admission import proof_of
-from tinysns.service.call_limits import overloaded, timed_out
+from tinysns.service.call_limits import overloaded, time_limit, timed_out
 from tinysns.service.fanout import Hub
 from tinysns.wire.v1 import sns_pb2
 
@@ -99,17 +101,24 @@ class WriteStream:
         window = MAX_SHARED_WRITES if self._shared else SESSION_WINDOW
         raw = await receive_first(self._context)
         while raw is not None:
-            self._submit_all(raw)
+            await self._submit_all(raw)
             del raw  # otherwise, each idle stream keeps its last message
             while len(self._waiting) >= window or self._size_bytes >= MAX_STREAM_BYTES:
                 self._answered.clear()
                 await self._answered.wait()
             raw = await receive(self._context)
 
-    def _submit_all(self, raw: bytes) -> None:
+    async def _submit_all(self, raw: bytes) -> None:
         commands = self._parse_shared(raw) if self._shared else self._parse_single(raw)
         for command in commands:
-            self._submit(command, len(raw) // len(commands))
+            command.by_operator = command.HasField("deletion") and holder(self._context)[1] == OPERATOR
+            answer = self._submit(command)
+            if answer.done() and isinstance(answer.exception(), LevelTooLow):
+                # Another master may have applied a rise of the level, and an earlier try of this write.
+                async with time_limit(self._context, self._hold_seconds):
+                    await self._submitter.read_barrier()
+                answer = self._submit(command)
+            self._expect(command.number, answer, len(raw) // len(commands))
 
     def _parse_shared(self, raw: bytes) -> Sequence[sns_pb2.Command]:
         message = parse(sns_pb2.Commands, raw)
@@ -132,16 +141,19 @@ class WriteStream:
         self._session, command.proof = command.session, self._proof
         return (command,)
 
-    def _submit(self, message: sns_pb2.Command, size_bytes: int) -> None:
+    def _submit(self, message: sns_pb2.Command) -> "asyncio.Future[Answer]":
         answer: asyncio.Future[Answer]
         try:
             answer = self._submitter.submit(command_from_wire(message))
         except (Refused, NotServing) as e:
             answer = self._loop.create_future()
             answer.set_exception(e)
+        return answer
+
+    def _expect(self, number: int, answer: "asyncio.Future[Answer]", size_bytes: int) -> None:
         if not self._waiting:  # answers leave in order, so only the oldest one must wake `serve`
             answer.add_done_callback(self._wake)
-        self._waiting.append(_Submitted(message.number, answer, self._loop.time(), size_bytes))
+        self._waiting.append(_Submitted(number, answer, self._loop.time(), size_bytes))
         self._size_bytes += size_bytes
         if self._hold_seconds is not None and self._timer is None:
             self._timer = self._loop.call_later(self._hold_seconds, self._check_oldest)

@@ -102,6 +102,10 @@ class Database:
         found = self.writer.execute(_LAST_FOLLOW, follow).fetchone()
         return int(found[0]) if found and found[1] == FOREVER else None
 
+    def has_post(self, author: str, position: int) -> bool:
+        query = "SELECT 1 FROM posts WHERE author = ? AND position = ?"
+        return self.writer.execute(query, (author, position)).fetchone() is not None
+
     def begin(self) -> None:
         """Begin a transaction, and take its lock at once. Raise StateLocked."""
         with _translate_locks(self.path):

@@ -96,4 +96,6 @@ def _read(message: sns_pb2.Command) -> Command | None:
     write = write_from_wire(message)
     if write is None:
         return None
-    return Command(message.session, message.number, write, message.since, message.proof, message.keep_posts)
+    return Command(
+        message.session, message.number, write, message.since, message.proof, message.keep_posts, message.by_operator
+    )

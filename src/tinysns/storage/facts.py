@@ -23,6 +23,9 @@ class Stored(Protocol):
     def follow_since(self, follow: tuple[str, str]) -> int | None:
         """Return the position at which the follow (user, target) began; None if it is not in force."""
 
+    def has_post(self, author: str, position: int) -> bool:
+        """Return whether the post has a row. An expired post can still have one."""
+
 
 class NothingStored:
     """The facts of an empty state."""
@@ -32,6 +35,9 @@ class NothingStored:
 
     def follow_since(self, follow: tuple[str, str]) -> None:
         return None
+
+    def has_post(self, author: str, position: int) -> bool:
+        return False
 
 
 class Facts(dict[K, V | None]):

@@ -12,11 +12,12 @@ They do not use up a number of their session. Proposers avoid this, because they
 without a text is INVALID as well.
 """
 
+from bisect import bisect_left
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from tinysns.domain import levels
-from tinysns.domain.positions import MAX_NUMBER, position_at
+from tinysns.domain.positions import MAX_NUMBER, entry_of, position_at
 from tinysns.domain.writes import (
     Answer,
     Command,
@@ -53,13 +54,18 @@ class Changes:
     tokens: dict[str, bytes] = field(default_factory=dict)
     """the SHA-256 of each name's new token; empty if the name was released"""
     posts: list[tuple[str, int, int, str]] = field(default_factory=list)
-    """(author, position, time_unix_ns, text)"""
+    """(author, position, time_unix_ns, text), by position"""
     deleted: list[tuple[int, str, int]] = field(default_factory=list)
     """(entry index, author, position) of posts"""
+    deleted_positions: set[int] = field(default_factory=set)
     sessions: set[int] = field(default_factory=set)
     """sessions that were used; their records are in Ledger.sessions"""
     forgotten: set[int] = field(default_factory=set)
     has_level_risen: bool = False
+
+    def adds_post(self, author: str, position: int) -> bool:
+        at = bisect_left(self.posts, position, key=lambda post: post[1])
+        return at < len(self.posts) and self.posts[at][:2] == (author, position)
 
     def use(self, session: int) -> None:
         """Mark a session as used, even if an earlier entry dropped it."""
@@ -76,6 +82,7 @@ class Ledger:
 
     def __init__(self, stored: Stored | None = None, user_count: int = 0) -> None:
         stored = stored or NothingStored()
+        self._stored = stored
         self.users = Facts(stored.token_of)
         """the SHA-256 of each user's token; empty if the name is not registered"""
         self.follows = Facts(stored.follow_since)
@@ -105,7 +112,7 @@ class Ledger:
                     position = position_at(entry_index, taken)
                     taken += size
                     outcome = Outcome.DENIED
-                    if self._may(command.write, proof):
+                    if command.by_operator or self._may(command.write, proof):
                         outcome = self._execute(command.write, position, time_unix_ns, changes)
                     is_limited = command.keep_posts or self.retention.limit_posts
                     if is_limited and outcome is Outcome.DONE and isinstance(command.write, Post):
@@ -124,10 +131,12 @@ class Ledger:
         match item:
             case Expiry():
                 self.retention.expire(item, entry_index)
-            case Deletion(author, position) if position < position_at(entry_index, 0):
-                changes.deleted.append((entry_index, author, position))
+            case Deletion():
+                self._delete(item, entry_index, changes)
             case LevelRise(level, limit_posts) if level > self.level:
-                self.level, self.retention.limit_posts = level, min(limit_posts, FOREVER)
+                if self.level < levels.ONE_LIMIT:
+                    self.retention.limit_posts = min(limit_posts, FOREVER)
+                self.level = level
                 changes.has_level_risen = True
 
     def drop_expired(self, entry_index: int, changes: Changes) -> None:
@@ -166,6 +175,25 @@ class Ledger:
                 return self._unfollow(user, target, position, changes)
             case Register(user, token_sha256):
                 return self._register(user, token_sha256, position, changes)
+            case Deletion():
+                return self._delete(write, entry_of(position), changes)
+
+    def _delete(self, deletion: Deletion, entry_index: int, changes: Changes) -> Outcome:
+        """Delete a post of an earlier entry. No client can know the position of any other post.
+
+        The outcome does not depend on which rows are committed, or on which expired ones are left.
+        """
+        author, position = deletion.author, deletion.position
+        if author not in self.users:
+            return Outcome.UNKNOWN_USER
+        is_in_range = self.retention.gone_position < position < position_at(entry_index, 0)
+        if not is_in_range or position in changes.deleted_positions:
+            return Outcome.NO_SUCH_POST
+        if not changes.adds_post(author, position) and not self._stored.has_post(author, position):
+            return Outcome.NO_SUCH_POST
+        changes.deleted.append((entry_index, author, position))
+        changes.deleted_positions.add(position)
+        return Outcome.DONE
 
     def _follow(self, user: str, target: str, position: int, changes: Changes) -> Outcome:
         if user not in self.users or target not in self.users:

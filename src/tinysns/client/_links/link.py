@@ -129,11 +129,8 @@ class Link:
     def writes(self, token: str) -> WriteStream:
         """Return the stream for a session with this token. Open it if there is none."""
         self.used_at = self._loop.time()
-        stream = self._writes.get("")
-        if stream is not None and stream.rejects_tokens:
-            self._takes_tokens = False
         key = "" if self._takes_tokens and len(token) <= MAX_MESSAGE_TOKEN_CHARACTERS else token
-        if (stream := self._writes.get(key)) is None or stream.over:
+        if (stream := self._writes.get(key)) is None:
             stream = self._writes[key] = WriteStream(self._channel, self._tasks, key, self)
         return stream
 
@@ -226,6 +223,10 @@ class Link:
 
     def on_writes_failed(self, error: Failure) -> None:
         self.note_failure(Work.WRITE, error)
+
+    def on_writes_ended(self, token: str) -> None:
+        if self._writes.pop(token).rejects_tokens:
+            self._takes_tokens = False
 
     def _on_news(self, news: TimelineNews, requested_at: float | None) -> None:
         self._silent_since = None

@@ -19,7 +19,7 @@ class Work(Enum):
     WRITE = auto()
     READ = auto()
     TIMELINE = auto()
-    DELETION = auto()  # it can need all members, so it fails while reads work
+    DELETION = auto()  # a call of DeletePost can need all members, so it fails while reads work
     PROBE = auto()
 
 

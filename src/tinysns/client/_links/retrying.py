@@ -25,19 +25,19 @@ _WAITING_SHARE = 0.5
 class Refusals:
     """The failed tries of a change that needs all members, which decide whether its error is definite."""
 
-    def __init__(self, deadline_seconds: float) -> None:
+    def __init__(self, deadline_seconds: float, *, may_have_applied: bool = False) -> None:
         self._give_up = asyncio.get_running_loop().time() + deadline_seconds * _WAITING_SHARE
-        self._may_have_applied = False
+        self.may_have_applied = may_have_applied
 
     def note(self, error: BaseException) -> None:
         """Raise Definite if a member stays down, or Unreachable if an earlier try may have taken effect."""
         if not isinstance(error, grpc.aio.AioRpcError):
-            self._may_have_applied = True
+            self.may_have_applied = True
             return
         reason, is_definite = info(error)
-        self._may_have_applied |= not is_definite and reason != "UNIMPLEMENTED"
+        self.may_have_applied |= not is_definite and reason != "UNIMPLEMENTED"
         if reason == "MEMBER_DOWN" and asyncio.get_running_loop().time() > self._give_up:
-            kind = Unreachable if self._may_have_applied else Definite
+            kind = Unreachable if self.may_have_applied else Definite
             raise kind(error.details() or reason) from error
 
 

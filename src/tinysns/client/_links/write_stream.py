@@ -51,6 +51,8 @@ class Carrier(Protocol):
 
     def on_writes_answered(self, waited_seconds: float, round_trip_seconds: float) -> None: ...
 
+    def on_writes_ended(self, token: str) -> None: ...
+
     def on_writes_late(self) -> None: ...
 
     def on_writes_failed(self, error: Failure) -> None: ...
@@ -157,6 +159,7 @@ class WriteStream(Stream[Commands, Answers]):
     def _ended(self, error: Failure) -> None:
         self._alarm.close()
         self.rejects_tokens = isinstance(error, grpc.aio.AioRpcError) and info(error)[0] == "COMMAND_COUNT"
+        self._link.on_writes_ended(self._token)
         writers = dict.fromkeys([*(writer for writer, _, _ in (*self._unanswered, *self._taken)), *self._ready])
         self._unanswered.clear()
         self._taken.clear()

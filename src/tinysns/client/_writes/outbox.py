@@ -7,6 +7,14 @@ flight even if its caller has given up.
     waiting --send--> in flight --answer--> done
        ^                  |
        +---- renew -------+   in a new session, after SESSION_EXPIRED or INVALID, if certainly not executed
+
+Numbers order only the writes of one session. So some writes go *alone*: no other write is in flight with them.
+
+- A write with a key is number 1 of a session whose id follows from the key. A repetition from any process then gets
+  the stored answer, and servers need no second rule.
+- A write that changes the token ends the session, because a session belongs to one token.
+- A deletion goes alone until the service has executed one. Below the level NUMBERED_DELETIONS, its answer is INVALID.
+  It then stays in flight *unnumbered*, for a call of DeletePost (unnumbered.py).
 """
 
 import asyncio
@@ -16,7 +24,7 @@ from dataclasses import dataclass
 
 from tinysns.client.errors import Definite, Forgotten, Indefinite, Reason, SnsError, UnknownOutcome, definite
 from tinysns.domain.positions import entry_of
-from tinysns.domain.writes import Answer, Outcome, Write
+from tinysns.domain.writes import Answer, Deletion, Outcome, Write
 
 
 @dataclass(slots=True, eq=False)
@@ -28,6 +36,14 @@ class Item:
     since: int = 0
     number: int = 0  # 0: not sent
     tries: int = 0
+    key_session: int = 0
+    """The session that follows from its key; 0: it has no key."""
+    new_token: str | None = None
+    """The token of later writes, if this one is DONE."""
+    second_write: Write | None = None
+    """For a sign-up: the registration that takes the place of the login, if that is DONE."""
+    is_half_done: bool = False
+    """Whether `write` is the second write. No failure is definite from then on."""
 
 
 class Outbox:
@@ -42,6 +58,11 @@ class Outbox:
         self._new_session = new_session
         self._insists = insists
         self.session = new_session()
+        self.token = ""
+        """The token to which the session belongs."""
+        self.unnumbered: Item | None = None
+        """The deletion in flight, if it needs a call of DeletePost."""
+        self._are_deletions_numbered = False
         self._number = 0  # the last one assigned
         self._waiting: deque[Item] = deque()
         self._on_the_way: dict[int, Item] = {}
@@ -67,6 +88,10 @@ class Outbox:
             return False
         return any(not item.future.done() for items in (self._on_the_way.values(), self._waiting) for item in items)
 
+    def token_of(self, item: Item) -> str:
+        """The login of a sign-up has no token. Its repetition with the new one must find the same session."""
+        return "" if item.second_write else self.token
+
     def add(self, item: Item) -> None:
         self._waiting.append(item)
 
@@ -79,21 +104,34 @@ class Outbox:
             item.tries += 1
             yield item
 
+    def take_back_try(self) -> None:
+        """Do not count the last attempt, because none of its writes was submitted."""
+        for item in self._on_the_way.values():
+            item.tries -= 1
+
     def first_time(self) -> Iterator[Item]:
-        """Yield the waiting writes, and assign their numbers."""
+        """Yield the waiting writes that may be sent, and assign their numbers."""
         while self._waiting and not self._refused_number:
-            item = self._waiting.popleft()
-            if not item.future.done():
+            item = self._waiting[0]
+            if item.future.done() and not item.is_half_done:
+                self._waiting.popleft()
+                continue
+            if self._on_the_way and (self._goes_alone(item) or self._goes_alone(next(iter(self._on_the_way.values())))):
+                return
+            if item.key_session:
+                item.number = 1
+            else:
                 self._number += 1
-                item.number, item.tries = self._number, 1
-                self._on_the_way[item.number] = item
-                yield item
+                item.number = self._number
+            item.tries = 1
+            self._on_the_way[item.number] = self._waiting.popleft()
+            yield item
 
     def expire(self, item: Item, sentence: str) -> None:
         """Fail a write at its deadline: Definite if it was never sent, otherwise Indefinite."""
         if item.future.done():
             return
-        if item.number == 0:
+        if item.number == 0 and not item.is_half_done:
             self._waiting.remove(item)
             item.future.set_exception(Definite(f"{sentence}; it was not sent"))
         else:
@@ -109,6 +147,12 @@ class Outbox:
         if answer is not None and answer.outcome is Outcome.SESSION_EXPIRED:
             self._renew(answer)
             return True
+        if answer is not None and isinstance(item.write, Deletion):
+            self._are_deletions_numbered = answer.outcome is not Outcome.INVALID
+            if not self._are_deletions_numbered and len(self._on_the_way) == 1:
+                self.take_back_try()
+                self.unnumbered = item
+                return True
         del self._on_the_way[number]
         if answer is None:
             _fail(
@@ -118,14 +162,25 @@ class Outbox:
         elif answer.outcome is Outcome.INVALID:
             _fail(item, definite(Reason.INVALID, detail or "the service refuses this write as malformed"))
             self._refused_number = min(number, self._refused_number or number)
-        elif not item.future.done():
-            item.future.set_result(answer)
+        else:
+            self._complete(item, answer)
         if self._refused_number and all(n > self._refused_number for n in self._on_the_way):
             # A refused number is not used up, so no later write was executed. Send them all in a new session.
             self._refused_number = 0
             self._start_session(list(self._on_the_way.values()), None)
             return True
         return False
+
+    def end_unnumbered(self, result: Answer | SnsError) -> None:
+        """Process the result of DeletePost. Later writes start a new session, because this one has a gap."""
+        assert self.unnumbered is not None
+        if isinstance(result, Answer):
+            self._complete(self.unnumbered, result)
+        else:
+            _fail(self.unnumbered, result)
+        self.unnumbered = None
+        self._refused_number = 0
+        self._start_session([], None)
 
     def close(self, sentence: str) -> None:
         """Fail all unanswered writes."""
@@ -142,6 +197,25 @@ class Outbox:
         self._start_session([], error)
         while self._waiting:
             _fail(self._waiting.popleft(), error)
+
+    def _goes_alone(self, item: Item) -> bool:
+        if isinstance(item.write, Deletion):
+            return not self._are_deletions_numbered
+        return item.key_session != 0 or item.new_token is not None
+
+    def _complete(self, item: Item, answer: Answer) -> None:
+        if item.second_write and answer.outcome is Outcome.DONE:
+            item.write = item.second_write
+            item.second_write = None
+            item.is_half_done = True
+            item.key_session = item.number = item.tries = 0
+            self._waiting.appendleft(item)
+            return
+        if item.new_token is not None and answer.outcome is Outcome.DONE:
+            self.token = item.new_token
+            self._start_session([], None)
+        if not item.future.done():
+            item.future.set_result(answer)
 
     def _gap(self, number: int, expected: int) -> bool:
         if self._refused_number and number > self._refused_number:
@@ -177,5 +251,7 @@ class Outbox:
 
 
 def _fail(item: Item, error: SnsError) -> None:
+    if item.is_half_done and error.definite:
+        error = Indefinite(f"{error}; the user was created, so register it again with the same token")
     if not item.future.done():
         item.future.set_exception(error)

@@ -9,12 +9,15 @@ A sender has no timer and makes no pause. Its stream ends if an answer is late, 
     state       event                                  next state
     RESTING     a caller writes, or waits for room     *
     WAITING     a link takes writes                    SENDING
-    WAITING     the last caller gives up               RESTING
+    WAITING,    the last caller gives up               RESTING
+    DELETING
+    DELETING    the call ends                          *
     SENDING     a better link is ready                 DRAINING
     SENDING,    all writes in flight are answered,     *
     DRAINING    an answer is GAP, or the stream ends
 
-    * `_start`: RESTING if no caller waits, SENDING if a link takes writes, and otherwise WAITING
+    * `_start`: RESTING if no caller waits, DELETING if a deletion is unnumbered, SENDING if a link takes writes,
+      and otherwise WAITING
 """
 
 import asyncio
@@ -24,14 +27,15 @@ from enum import Enum, auto
 from tinysns.client import results
 from tinysns.client._links.link import Link
 from tinysns.client._links.masters import Masters
-from tinysns.client._links.retrying import too_old
+from tinysns.client._links.retrying import Refusals, too_old
 from tinysns.client._links.stream import Failure, OpenAgain
 from tinysns.client._links.write_stream import WriteStream
+from tinysns.client._writes import unnumbered
 from tinysns.client._writes.outbox import Item, Outbox
 from tinysns.client.waits import Waiting
 from tinysns.codec import command_to_wire
 from tinysns.domain.positions import entry_of
-from tinysns.domain.writes import Command
+from tinysns.domain.writes import Command, Deletion
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import sns_pb2
 
@@ -40,7 +44,9 @@ class State(Enum):
     RESTING = auto()
     """No caller waits. Writes that have failed for their callers stay in flight, and go out before the next one."""
     WAITING = auto()
-    """No link takes writes. Only this state has a task."""
+    """No link takes writes. A task waits for one."""
+    DELETING = auto()
+    """A task calls DeletePost for an unnumbered deletion. Later writes wait."""
     SENDING = auto()
     """The stream takes each write as it comes."""
     DRAINING = auto()
@@ -50,16 +56,25 @@ class State(Enum):
 
 
 _ON_A_STREAM = State.SENDING, State.DRAINING
+_WITH_A_TASK = State.WAITING, State.DELETING
 
 
 class Sender:
     """Implements write_stream.Writer for one outbox."""
 
     def __init__(
-        self, masters: Masters, tasks: Tasks, outbox: Outbox, waiting: Waiting, token: str, *, is_one_of_many: bool
+        self,
+        masters: Masters,
+        tasks: Tasks,
+        outbox: Outbox,
+        waiting: Waiting,
+        deadline_seconds: float,
+        *,
+        is_one_of_many: bool,
     ) -> None:
         self.state = State.RESTING
-        self.token = token
+        self.token = outbox.token
+        """That of the writes in flight."""
         self.is_one_of_many = is_one_of_many
         self.attempt = 0
         self.link: Link | None = None
@@ -73,6 +88,7 @@ class Sender:
         self._tasks = tasks
         self._outbox = outbox
         self._waiting = waiting
+        self._deadline_seconds = deadline_seconds
         self._stream: WriteStream | None = None  # of the last attempt
         self._again = deque[Item]()  # in flight, but not yet sent in this attempt
         self._may_have_applied = False  # whether an earlier stream may have carried the writes in flight
@@ -88,7 +104,7 @@ class Sender:
             self._stream.wake(self)
 
     def note_caller_gone(self) -> None:
-        if self.state is State.WAITING and not self._has_callers:
+        if self.state in _WITH_A_TASK and not self._has_callers:
             self._become(State.RESTING)
 
     def close(self) -> None:
@@ -103,7 +119,14 @@ class Sender:
         item = self._again.popleft() if self._again else self._next_new_write()
         if item is None:
             return None
-        return command_to_wire(Command(self._outbox.session, item.number, item.write, item.since))
+        if (token := self._outbox.token_of(item)) != self.token:
+            assert self.link is not None
+            self.token = token
+            if self.link.writes(token) is not stream:  # some tokens need a stream of their own
+                self._outbox.take_back_try()
+                self._become_sending(self.link)
+                return None
+        return command_to_wire(Command(item.key_session or self._outbox.session, item.number, item.write, item.since))
 
     def on_answer(self, answer: sns_pb2.Answer) -> None:
         outbox = self._outbox
@@ -122,6 +145,8 @@ class Sender:
             return
         if not isinstance(error, OpenAgain):
             self._note_failure(error)
+        elif self.token:  # the master has rejected each message with a token
+            self._outbox.take_back_try()
         self._may_have_applied = self._outbox.on_the_way > 0
         self._start()
 
@@ -130,6 +155,9 @@ class Sender:
     def _start(self) -> None:
         if not self._has_callers:
             self._become(State.RESTING)
+        elif item := self._outbox.unnumbered:
+            self._become(State.DELETING)
+            self.task = self._tasks.start("delete a post", self._delete(item))
         elif link := self._masters.link_for_writes(self.link):
             self._become_sending(link)
         else:
@@ -143,6 +171,17 @@ class Sender:
             self.task = None
             self._become_sending(link)
 
+    async def _delete(self, item: Item) -> None:
+        assert isinstance(item.write, Deletion)
+        tries = Refusals(self._deadline_seconds, may_have_applied=item.tries > 0)
+        item.tries += 1
+        result = await unnumbered.delete(self._masters, self._waiting, item.write, self.token, tries)
+        if self.task is asyncio.current_task() and self.state is State.DELETING:
+            self.task = None
+            self._outbox.end_unnumbered(result)
+            self.progress.set()
+            self._start()
+
     def _become_sending(self, link: Link) -> None:
         self._become(State.SENDING)
         self._again.extend(self._outbox.again())
@@ -152,7 +191,7 @@ class Sender:
 
     def _become(self, state: State) -> None:
         """End the attempt or the wait. The stream drops the answers to an attempt that has ended."""
-        if self.state is State.WAITING and self.task is not None:
+        if self.state in _WITH_A_TASK and self.task is not None:
             self.task.cancel()
         self.state = state
         self.attempt += 1

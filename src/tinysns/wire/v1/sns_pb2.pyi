@@ -21,6 +21,7 @@ class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     INVALID: _ClassVar[Outcome]
     DENIED: _ClassVar[Outcome]
     NO_SPACE: _ClassVar[Outcome]
+    NO_SUCH_POST: _ClassVar[Outcome]
 OUTCOME_UNSPECIFIED: Outcome
 DONE: Outcome
 WELCOME_BACK: Outcome
@@ -33,9 +34,10 @@ SESSION_EXPIRED: Outcome
 INVALID: Outcome
 DENIED: Outcome
 NO_SPACE: Outcome
+NO_SUCH_POST: Outcome
 
 class Command(_message.Message):
-    __slots__ = ("session", "number", "login", "follow", "unfollow", "post", "register", "since", "proof", "keep_posts")
+    __slots__ = ("session", "number", "login", "follow", "unfollow", "post", "register", "deletion", "since", "proof", "keep_posts", "by_operator")
     SESSION_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     LOGIN_FIELD_NUMBER: _ClassVar[int]
@@ -43,9 +45,11 @@ class Command(_message.Message):
     UNFOLLOW_FIELD_NUMBER: _ClassVar[int]
     POST_FIELD_NUMBER: _ClassVar[int]
     REGISTER_FIELD_NUMBER: _ClassVar[int]
+    DELETION_FIELD_NUMBER: _ClassVar[int]
     SINCE_FIELD_NUMBER: _ClassVar[int]
     PROOF_FIELD_NUMBER: _ClassVar[int]
     KEEP_POSTS_FIELD_NUMBER: _ClassVar[int]
+    BY_OPERATOR_FIELD_NUMBER: _ClassVar[int]
     session: int
     number: int
     login: Login
@@ -53,10 +57,12 @@ class Command(_message.Message):
     unfollow: Unfollow
     post: Post
     register: Register
+    deletion: DeletePostRequest
     since: int
     proof: bytes
     keep_posts: int
-    def __init__(self, session: _Optional[int] = ..., number: _Optional[int] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., follow: _Optional[_Union[Follow, _Mapping]] = ..., unfollow: _Optional[_Union[Unfollow, _Mapping]] = ..., post: _Optional[_Union[Post, _Mapping]] = ..., register: _Optional[_Union[Register, _Mapping]] = ..., since: _Optional[int] = ..., proof: _Optional[bytes] = ..., keep_posts: _Optional[int] = ...) -> None: ...
+    by_operator: bool
+    def __init__(self, session: _Optional[int] = ..., number: _Optional[int] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., follow: _Optional[_Union[Follow, _Mapping]] = ..., unfollow: _Optional[_Union[Unfollow, _Mapping]] = ..., post: _Optional[_Union[Post, _Mapping]] = ..., register: _Optional[_Union[Register, _Mapping]] = ..., deletion: _Optional[_Union[DeletePostRequest, _Mapping]] = ..., since: _Optional[int] = ..., proof: _Optional[bytes] = ..., keep_posts: _Optional[int] = ..., by_operator: _Optional[bool] = ...) -> None: ...
 
 class Commands(_message.Message):
     __slots__ = ("commands", "with_tokens", "tokens")

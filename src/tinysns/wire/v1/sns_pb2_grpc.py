@@ -147,8 +147,8 @@ class SnsServicer:
         raise NotImplementedError('Method not implemented!')
 
     def DeletePost(self, request, context):
-        """Deletes a post. It needs the author's token, if there is one, or an operator's certificate. You can repeat the call.
-        All masters need release 0.3.0 or later.
+        """Deletes a post in a cluster that refuses a Command with `deletion`. You can repeat the call, but its answer does not
+        show which call has deleted the post. All masters need release 0.3.0 or later.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

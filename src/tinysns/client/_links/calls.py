@@ -1,7 +1,6 @@
 """Make a call with one answer, such as a page, on one master after the other."""
 
 from collections.abc import Callable
-from typing import cast
 
 from tinysns.client._links.link import A, Method, Q
 from tinysns.client._links.masters import Masters
@@ -9,7 +8,6 @@ from tinysns.client._links.pauses import Work
 from tinysns.client._links.retrying import raise_if_final
 from tinysns.client._links.stream import FAILURES
 from tinysns.client.waits import Waiting
-from tinysns.rpc import calls
 
 
 async def read(
@@ -19,13 +17,13 @@ async def read(
     request: Q,
     token: str = "",
     on_error: Callable[[BaseException], None] = lambda _: None,
+    work: Work = Work.READ,
 ) -> A:
     """Return the first answer. This never gives up, so the caller must set a deadline.
 
     Raise Definite if all masters would return the same error; its cause is the error of the master. `on_error` gets
     the error of each failed try, and may raise.
     """
-    work = Work.DELETION if cast(object, method) is calls.delete_post else Work.READ
     while True:
         link = await masters.pick_for_read(work, waiting)
         try:
