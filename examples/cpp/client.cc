@@ -1,6 +1,7 @@
 // Posts as ann, then prints bob's timeline, and continues when a master fails. docs/grpc.md explains the protocol.
 // Arguments: one or more routers, each as HOST:PORT.
 #include <grpcpp/grpcpp.h>
+#include <algorithm>
 #include <iostream>
 #include <random>
 #include <thread>
@@ -26,6 +27,8 @@ std::unique_ptr<Sns::Stub> master(unsigned attempt) {
     Route route;
     if (Router::NewStub(connect(routers[i % routers.size()]))->GetRoute(&context, {}, &route).ok()) {
       log_index = route.log_index();
+      for (const auto& other : route.routers())  // for when this one fails
+        if (!std::count(routers.begin(), routers.end(), other)) routers.push_back(other);
       unsigned n = attempt % (1 + route.backups_size());
       return Sns::NewStub(connect(n ? route.backups(n - 1) : route.primary()));
     }

@@ -31,6 +31,7 @@ async function onAnyMaster(work) {
     let master;
     try {
       const route = await promisify(router.getRoute).call(router, { router: address }, within(2000));
+      routers.push(...route.routers.filter((other) => !routers.includes(other))); // for when this one fails
       const masters = [route.primary, ...route.backups].filter(Boolean);
       master = new Sns(masters[attempt++ % masters.length], plaintext);
       const result = await work(master, route);
