@@ -16,7 +16,7 @@ from tinysns.rpc.raw import Context, parse, send
 from tinysns.service import pages
 from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import errors_answered, joined_if_fitting, time_limit
-from tinysns.service.feed import Timelines
+from tinysns.service.feed import Feed, Timelines
 from tinysns.service.news import Delivery, Ended
 from tinysns.service.queries import in_pieces
 from tinysns.service.shared_stream import SharedStream
@@ -57,13 +57,8 @@ class SnsService:
         request = parse(sns_pb2.TimelineRequest, raw)
         with self._timelines.feed(self._hold_seconds if context.time_remaining() is None else None) as feed:
             feed.open(0, request, proof_of(context, request.token))
-            while not isinstance(news := (await feed.next())[1], Ended):
-                if not isinstance(news, Delivery):
-                    await context.send_initial_metadata(())
-                elif not await send(context, news.serialised()):
-                    return
-            if news.error is not None:
-                raise news.error
+            while (message := await _next_posts(feed, context)) is not None and await send(context, message):
+                del message  # an idle stream must not keep it
 
     async def timelines(self, _: object, context: Context) -> None:
         with self._timelines.feed(self._hold_seconds) as feed:
@@ -86,6 +81,17 @@ class SnsService:
     async def has_timeline(self, raw: bytes, _: Context) -> bytes:
         user = parse(sns_pb2.HasTimelineRequest, raw).user
         return sns_pb2.HasTimelineReply(is_open=self._hub.has_subscriber(user)).SerializeToString()
+
+
+async def _next_posts(feed: Feed, context: Context) -> bytes | None:
+    """Return the next message of the feed's only timeline, or None at its end. Send the headers when it opens."""
+    while not isinstance(news := (await feed.next())[1], Ended):
+        if isinstance(news, Delivery):
+            return news.serialised()
+        await context.send_initial_metadata(())
+    if news.error is not None:
+        raise news.error
+    return None
 
 
 def _answering(handler: _Handler, *, definite: bool = True) -> _Handler:
