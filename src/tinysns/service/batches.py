@@ -7,7 +7,8 @@ in a message. It needs several times as much memory.
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
-from typing import TypeAlias
+from itertools import filterfalse
+from typing import NamedTuple, TypeAlias
 
 from tinysns.storage.lookups import StoredDeletion, StoredPost
 from tinysns.storage.schema import FOREVER
@@ -15,6 +16,7 @@ from tinysns.wire.v1 import sns_pb2
 
 _OVERHEAD_BYTES = 96  # the weight of a post without its text
 _POST_MEMORY_BYTES = 450  # the objects of a post, without the characters of its text
+_TEXT_COPIES = 3  # the string, and two serialised forms
 _BATCH_MEMORY_BYTES = 600  # the objects of a batch, without its posts
 
 
@@ -23,12 +25,22 @@ def weight_bytes(text: str) -> int:
     return _OVERHEAD_BYTES + (len(text) if text.isascii() else len(text.encode()))
 
 
-def memory_bytes(text: str) -> int:
-    """Return the memory of a post with this text, once it is serialised for the library and for course clients."""
-    if text.isascii():
-        return _POST_MEMORY_BYTES + 3 * len(text)
-    # With one emoji, Python needs four bytes for every character. It also keeps the UTF-8 that protobuf has asked for.
-    return _POST_MEMORY_BYTES + 4 * len(text) + 3 * len(text.encode())
+class Size(NamedTuple):
+    weight_bytes: int
+    memory_bytes: int  # once the posts are serialised for the library and for course clients
+
+
+def size_of(posts: Sequence[StoredPost]) -> Size:
+    texts = [post.text for post in posts]
+    utf8_bytes = sum(map(len, texts))
+    wide_bytes = 0
+    for text in filterfalse(str.isascii, texts):
+        utf8_bytes += len(text.encode()) - len(text)
+        wide_bytes += 4 * len(text)  # with one emoji, Python needs four bytes for every character, beside the UTF-8
+    return Size(
+        weight_bytes=len(posts) * _OVERHEAD_BYTES + utf8_bytes,
+        memory_bytes=_BATCH_MEMORY_BYTES + len(posts) * _POST_MEMORY_BYTES + _TEXT_COPIES * utf8_bytes + wide_bytes,
+    )
 
 
 class Batch:
@@ -38,8 +50,7 @@ class Batch:
         self.posts = posts
         self.first_position = posts[0].position
         self.last_position = posts[-1].position
-        self.weight_bytes = sum(weight_bytes(post.text) for post in posts)
-        self.memory_bytes = _BATCH_MEMORY_BYTES + sum(memory_bytes(post.text) for post in posts)
+        self.weight_bytes, self.memory_bytes = size_of(posts)
         self.queues = 0  # that hold it (budget.py)
         self._serialised: dict[Callable[[StoredPost], bytes], tuple[bytes, ...]] = {}
 

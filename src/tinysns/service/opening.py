@@ -2,18 +2,17 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import accumulate
 
 from tinysns.domain.positions import end_of, entry_of
 from tinysns.service.audience import Follows
-from tinysns.service.batches import Deleted, memory_bytes
+from tinysns.service.batches import Deleted, size_of
 from tinysns.service.progress import Progress, wants_deletions
 from tinysns.storage.lookups import Lookups, StoredDeletion, StoredPost
-from tinysns.storage.pages import PAGE_CHARACTERS
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 FIRST_PAGE_POSTS = 64
 _MAX_PAGE_DELETIONS = 512
+_USUAL_CHARACTER_BYTES = 4  # of memory; tiny posts and wide characters need more
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,10 +70,10 @@ def read_page(lookups: Lookups, user: str, progress: Progress, max_posts: int, m
 
 
 def _read_posts(lookups: Lookups, user: str, after_position: int, max_posts: int, max_bytes: int) -> TimelinePage:
-    found = lookups.timeline(user, after_position, max_posts, min(max_bytes, PAGE_CHARACTERS))
-    totals_bytes = accumulate(memory_bytes(post.text) for post in found.posts)
-    fitting = sum(total <= max_bytes for total in totals_bytes)
-    posts = found.posts[: max(1, fitting)]
+    found = lookups.timeline(user, after_position, max_posts, max_bytes // _USUAL_CHARACTER_BYTES)
+    posts = found.posts
+    while len(posts) > 1 and size_of(posts).memory_bytes > max_bytes:
+        posts = posts[: len(posts) * 3 // 4]
     if found.complete and len(posts) == len(found.posts):
         return TimelinePage(found.applied_index, posts)
     return TimelinePage(entry_of(posts[-1].position) - 1, posts)
