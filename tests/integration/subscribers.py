@@ -1,7 +1,10 @@
 """A plain model of timelines, and live subscribers of each kind that test_every_way_to_read.py compares with it."""
 
 import asyncio
+import time
+from collections import Counter
 from contextlib import aclosing
+from random import Random
 from typing import NamedTuple
 
 import grpc
@@ -13,6 +16,7 @@ from tinysns.rpc.tls import MASTER, opener_for_clients
 from tinysns.wire.v1 import sns_pb2, sns_pb2_grpc
 
 SECONDS = 120.0
+MANY_POSTS = 10  # more than one write has
 
 
 class Post(NamedTuple):
@@ -38,6 +42,7 @@ class Model:
         self.posts: list[tuple[Post, set[str]]] = []  # with its receivers; also deleted and expired ones
         self.deleted = set[int]()
         self.first_kept = 0  # a position
+        self.cases = Counter[str]()  # how often each case that depends on timing has occurred
 
     def post(self, position: int, author: str, texts: list[str]) -> None:
         receivers = {user for user, target in self.follows if target == author}
@@ -105,6 +110,62 @@ class LibrarySubscriber(Subscriber):
         while posts[-1].position < last.position:
             posts.append(await asyncio.wait_for(self._received.get(), SECONDS))
         return posts
+
+
+class PollingSubscriber(Subscriber):
+    """Reads posts and deletions with `get(0)`, and only during a check. It often resumes from its cursor."""
+
+    def __init__(self, model: Model, user: str, random: Random) -> None:
+        super().__init__(model, user, model.posts[-1][0].position, 0)
+        self._random, self._received = random, list[Post]()
+        self._known_deletions = set(model.deleted)
+
+    async def open(self, client: Client) -> None:
+        self._client = client
+        self._timeline = await client.timeline(self.user, self._after, deletions=True).open()
+
+    async def close(self) -> None:
+        await self._timeline.aclose()
+
+    async def resume(self) -> None:
+        await self.close()
+        self._after = self._timeline.cursor
+        await self.open(self._client)
+
+    async def check_deletions(self, newest: int) -> None:
+        """Wait for the deletions among so many of the newest posts. Older posts may have expired."""
+        wanted = {post.position for post, users in self._model.posts[-newest:] if self.user in users}
+        while missing := (wanted & self._model.deleted) - self._known_deletions:
+            await self._poll_for(f"the deletions of {missing}")
+
+    async def _read_to(self, last: Post) -> list[Post]:
+        while len(self._received) < MANY_POSTS and await self._poll():
+            pass
+        if len(self._received) == MANY_POSTS:
+            self._model.cases["polls return many waiting posts in a row"] += 1
+        while self._timeline.cursor < last.position:
+            await self._poll_for(f"the post at {last.position}")
+            if self._random.random() < 0.1:
+                await self.resume()
+        posts, self._received = self._received, []
+        return posts
+
+    async def _poll_for(self, what: str) -> None:
+        end = time.monotonic() + SECONDS
+        while not await self._poll():
+            assert time.monotonic() < end, f"{self._name} has not got {what}"
+            await asyncio.sleep(0.002)
+
+    async def _poll(self) -> bool:
+        post = await self._timeline.get(0)
+        if post is None:
+            return False
+        if post.deleted:
+            assert post.position in self._model.deleted, f"{self._name} got a false deletion: {post}"
+            self._known_deletions.add(post.position)
+        else:
+            self._received += plain([post])
+        return True
 
 
 class GrpcSubscriber(Subscriber):
