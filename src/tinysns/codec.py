@@ -15,6 +15,7 @@ def command_to_wire(command: Command) -> sns_pb2.Command:
         since=command.since,
         proof=command.proof,
         keep_posts=command.keep_posts,
+        by_operator=command.by_operator,
     )
     match command.write:
         case Post(author, texts):
@@ -30,7 +31,6 @@ def command_to_wire(command: Command) -> sns_pb2.Command:
             message.register.user, message.register.token_sha256 = user, token_sha256
         case Deletion(author, position):
             message.deletion.author, message.deletion.position = author, position
-            message.by_operator = command.by_operator
     return message
 
 

@@ -112,7 +112,7 @@ class Ledger:
                     position = position_at(entry_index, taken)
                     taken += size
                     outcome = Outcome.DENIED
-                    if command.by_operator or self._may(command.write, proof):
+                    if self._may(command.write, proof) or (command.by_operator and isinstance(command.write, Deletion)):
                         outcome = self._execute(command.write, position, time_unix_ns, changes)
                     is_limited = command.keep_posts or self.retention.limit_posts
                     if is_limited and outcome is Outcome.DONE and isinstance(command.write, Post):
