@@ -52,10 +52,15 @@ async def test_each_deletion_is_reported_through_a_kill_of_the_leader(service: L
         ann = client.user(tag + "ann")
         await ann.login()
         first = await ann.post(["x"] * 200)
-        deletions = [asyncio.create_task(ann.delete_post(first + n)) for n in range(200)]
-        await deletions[70]
-        service.kill_master(leader)
-        assert all(await asyncio.gather(*deletions))
+        positions = iter(range(first, first + 200))
+
+        async def delete() -> None:
+            for position in positions:
+                assert await ann.delete_post(position)
+                if position == first + 70:
+                    service.kill_master(leader)
+
+        await asyncio.gather(*(delete() for _ in range(20)))
         assert (await ann.author_page()).posts == ()
     await service.ready()
     await digests_agree(service)

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 from tests.storage.logs import entry
 from tests.test_codec import COMMANDS
 from tinysns.codec import command_to_wire
+from tinysns.domain.levels import NEWEST
 from tinysns.domain.writes import Command, Login
 from tinysns.storage.entries import decode_entry, encode_command
 from tinysns.storage.schema import SCHEMA_VERSION
@@ -45,14 +46,14 @@ def test_any_bytes_decode_as_an_entry(data: bytes) -> None:
     decode_entry(data)
 
 
-def test_command_fields_change_only_with_format_and_schema() -> None:
+def test_command_fields_change_only_with_the_level_or_the_format() -> None:
     greeting = (Path(__file__).parents[2] / "native/node/src/link/greeting.rs").read_text()
     link_format = re.search(r"const FORMAT: u32 = (\d+);", greeting)
     assert link_format
     command = sns_pb2.Command.DESCRIPTOR
     kinds = [kind.name for kind in command.oneofs_by_name["write"].fields]
     beside = {field.name for field in command.fields} - set(kinds)
-    # if this differs because a command has something new, raise both numbers: see storage/entries.py
-    assert (int(link_format[1]), SCHEMA_VERSION) == (3, 3)
-    assert kinds == ["login", "follow", "unfollow", "post", "register"]
-    assert beside == {"session", "number", "since", "proof", "keep_posts"}
+    # if this differs because a command has something new, add a level: see storage/entries.py
+    assert (int(link_format[1]), SCHEMA_VERSION, NEWEST) == (3, 3, 5)
+    assert kinds == ["login", "follow", "unfollow", "post", "register", "deletion"]
+    assert beside == {"session", "number", "since", "proof", "keep_posts", "by_operator"}

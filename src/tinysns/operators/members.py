@@ -13,7 +13,7 @@ import grpc
 
 from tinysns.client._links.reasons import reason
 from tinysns.client._links.retrying import Refusals
-from tinysns.client.errors import Definite, Indefinite, Unreachable
+from tinysns.client.errors import Definite, Indefinite, Unreachable, UpgradeNeeded
 from tinysns.domain.membership import Part
 from tinysns.operators.status import Call, ClusterStatus, MasterState, Reply, Request, cluster_status
 from tinysns.rpc import calls
@@ -135,6 +135,10 @@ class _MemberCalls:
     async def raise_level(self, refusals: Refusals) -> ClusterStatus:
         while True:
             found, leader = await self._read_status()
+            if any(master.release_level > leader.release_level for master in found.masters):
+                raise UpgradeNeeded(
+                    f"cannot raise the level while {leader.name} runs an older release; run playbooks/upgrade.yml"
+                )
             if leader.level and leader.level == leader.release_level:
                 return found
             await self._ask(leader.address, calls.raise_level, master_pb2.RaiseLevelRequest(), refusals.note)
