@@ -28,9 +28,11 @@ pub(crate) struct Probes {
     leaders_commit: u64,
     /// From the commit of an entry until it is durable here.
     log: Stopwatch,
+    /// From the arrival of an entry until it is durable here. It shows whether the disk explains `log`.
+    disk: Stopwatch,
     /// As leader: from the proposal of an entry until its commit.
     commit: Stopwatch,
-    /// While this member is aside for its line: the sum of its waits for missed pulses. Each probe halves it.
+    /// The sum of this member's waits for missed pulses. Each probe halves it.
     pulse_waits: Duration,
     standings: Standings,
     /// The term in which the last probe of a leader arrived, or this member sent one.
@@ -67,6 +69,7 @@ impl Member {
     pub(crate) fn note_progress(&mut self) {
         let (log, now) = (&self.raft.raft.raft_log, self.now.monotonic);
         self.probes.log.note(log.persisted, log.committed.max(self.probes.leaders_commit), now);
+        self.probes.disk.note(log.persisted, log.last_index(), now);
         self.probes.commit.note(log.committed, log.last_index(), now);
     }
 
@@ -124,16 +127,16 @@ impl Member {
         self.probes.standings.reach_limit(self.me, Stage::Line, &self.timing);
     }
 
-    /// This member has missed a pulse of its leader. That keeps it aside, because probes alone are too rare: they miss
+    /// This member has missed a pulse of its leader. That counts as lag, because probes alone are too rare: they miss
     /// most lost packets, and can keep in step with a CPU quota.
     pub(crate) fn on_pulse_missed(&mut self, waited: Duration) {
-        if self.probes.aside.get(&self.me) == Some(&Stage::Line) {
-            self.probes.pulse_waits += waited;
-        }
+        self.probes.pulse_waits += waited;
     }
 
     fn own_lag(&mut self) -> Lag {
-        let log = Lag { time: self.probes.log.take(self.now.monotonic), stage: Stage::Log };
+        let time = self.probes.log.take(self.now.monotonic);
+        let is_disk_slow = self.probes.disk.take(self.now.monotonic) >= time.min(self.timing.lag_margin()) / 2;
+        let log = Lag { time, stage: if is_disk_slow { Stage::Log } else { Stage::Line } };
         let line = Lag { time: self.probes.pulse_waits, stage: Stage::Line };
         self.probes.pulse_waits /= 2;
         log.max(line).max(Lag { time: self.probes.state_lag, stage: Stage::State })

@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 _ANY_NUMBER = 2**64 - 1  # `free_inodes` on a file system without a limit
 _LAGS = {
     "LINE": "it answers late; check its network and its share of the processors",
-    "LOG": "it writes its log late; check its network, and the disk of {data}",  # entries may also arrive late
+    "LOG": "it writes its log late; check the disk of {data}",
     "STATE": "it updates its database late; check the disk of {data}",
 }
 
