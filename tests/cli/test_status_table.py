@@ -153,11 +153,12 @@ def test_a_reader_that_is_down_is_a_problem_but_not_of_the_voters(
     assert (found["voters_healthy"], found["spare_voters"], found["readers"]) == (True, 0, ["h2", "h3"])
 
 
-def test_a_voter_that_is_aside_is_one_problem_and_counts_for_the_quorum(capsys: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.parametrize("state", ["unwell", "starting"])
+def test_a_voter_that_is_aside_is_one_problem_and_counts_for_the_quorum(capsys, state: str) -> None:
     status = healthy()
     masters = [dataclasses.replace(master, voters=(1, 2, 3)) for master in status.masters]
     masters[2] = dataclasses.replace(masters[2], serving=False, aside=True, problem="its reason")
-    slaves = (*status.slaves[:2], dataclasses.replace(status.slaves[2], state="unwell"))
+    slaves = (*status.slaves[:2], dataclasses.replace(status.slaves[2], state=state))
     found = as_json(dataclasses.replace(status, masters=tuple(masters), slaves=slaves), capsys)
     assert found["problems"] == ["the master h3 has stepped aside: its reason"]
     assert (found["voters_healthy"], found["spare_voters"]) == (True, 1)

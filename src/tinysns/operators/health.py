@@ -138,7 +138,7 @@ def _of_slaves(cluster: "ClusterStatus") -> Iterator[Problem]:
     """Yield the problems of slaves whose masters answer."""
     for s, m in zip(cluster.slaves, cluster.masters, strict=True):
         name, is_reader = s.name or s.address, m.name in cluster.readers
-        repeats_aside = m.aside and s.state == "unwell"
+        repeats_aside = m.aside and s.state in ("unwell", "starting")  # it is starting until it first serves
         if not m.unreachable and not repeats_aside:
             yield from _of_slave_report(s, is_reader)
             if s.state == "serving" and s.master_pid != m.pid:
