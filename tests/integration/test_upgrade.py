@@ -1,20 +1,24 @@
-"""Masters of an earlier release are replaced one by one while a client posts.
+"""The hosts of an earlier release are upgraded one by one, rolled back, and upgraded again, while clients write.
 
 The earlier release is its Python code from the repository, around the native member of this checkout.
 """
 
 import asyncio
+import sys
 from collections.abc import Callable
+from pathlib import Path
+from typing import Any
 
 import pytest
 
 from tests.integration.checks import digests_agree
 from tests.integration.earlier_releases import NEIGHBOURS, unpack
+from tests.integration.keyed_traffic import KeyedTraffic, earlier_library
 from tests.integration.test_releases import limit_is_stored
-from tests.storage.logs import lower_level
 from tinysns import __version__
 from tinysns.client import Client, Definite
 from tinysns.domain import levels
+from tinysns.local.keeper import HOST_VARIABLE
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators import members
 
@@ -22,12 +26,42 @@ pytestmark = [pytest.mark.cluster, pytest.mark.git]
 
 LIMIT = 300
 LEVELS = {"0.3.0": levels.REMOVALS, "0.4.0": levels.ONE_LIMIT}
-# Runs the code in the folder `release` beside the settings, if there is one.
-RUN_MASTER = """
-import os, runpy, sys
-sys.path.insert(0, os.path.join(os.path.dirname(sys.argv[1]), "release"))
-runpy.run_module("tinysns.master", run_name="__main__")
-"""
+
+
+class Hosts:
+    """A cluster that the `earlier` release creates. A host runs the code in its folder `release`, if it has one."""
+
+    def __init__(self, make_service: Callable[..., LocalCluster], folder: Path, earlier: str, **options: Any) -> None:
+        self._earlier, self.code = earlier, unpack(earlier, folder / "release")
+        python = folder / "python"
+        python.write_text(f'#!/bin/sh\nPYTHONPATH=${{{HOST_VARIABLE}:-{folder}}}/release exec {sys.executable} "$@"\n')
+        python.chmod(0o755)
+        self.service = make_service(python=python, **options)
+        for name in self.service.names:
+            (self.service.folder / name / "release").symlink_to(self.code)
+        self.service.start()
+
+    def restart(self, name: str, release: str) -> None:
+        """Kill the processes that still run on the host, and start those of the release."""
+        self.service.kill_host(name)
+        link = self.service.folder / name / "release"
+        link.unlink(missing_ok=True)
+        if release == self._earlier:
+            link.symlink_to(self.code)
+        self.service.revive_host(name)
+
+    async def install(self, name: str, release: str, *, kill: bool = False) -> None:
+        if not kill:
+            await asyncio.to_thread(self.service.stop_slave, name)  # the clients go on writing
+        self.restart(name, release)
+        await self.service.leader()
+        assert (await self.service.master_status(name, 60)).release == release
+
+    async def raise_level(self) -> None:
+        await members.raise_level(self.service.routers, 120, self.service.to_master)
+
+    async def levels(self) -> set[int]:
+        return {(await self.service.master_status(name, 60)).level for name in self.service.names}
 
 
 class Author:
@@ -61,27 +95,14 @@ class Author:
 async def test_a_cluster_with_a_limit_keeps_its_posts_through_upgrade_and_rollback(
     make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, earlier: str
 ) -> None:
-    code, level_rises = unpack(earlier, tmp_path_factory.mktemp("release")), LEVELS[earlier] < levels.NEWEST
-    service = make_service(settings={"master": {"retention_posts": LIMIT}}, run_master=("-c", RUN_MASTER))
-    links = {name: service.folder / name / "release" for name in service.names}
-    service.create()
-    for name, link in links.items():
-        link.symlink_to(code)
-        if level_rises:
-            lower_level(service.folder / name / "data/state", LEVELS[earlier])
-    service.start()
+    settings = {"master": {"retention_posts": LIMIT}}
+    hosts = Hosts(make_service, tmp_path_factory.mktemp("earlier"), earlier, settings=settings)
+    service, level_rises = hosts.service, LEVELS[earlier] < levels.NEWEST
     await service.ready()
     await limit_is_stored(service, LIMIT)
 
-    async def raise_level() -> None:
-        await members.raise_level([service.router], 120, service.to_master)
-
     async def install(name: str, release: str) -> None:
-        service.stop_slave(name)
-        links[name].symlink_to(code) if release == earlier else links[name].unlink()
-        service.revive(name)
-        await service.leader()
-        assert (await service.master_status(name, 60)).release == release
+        await hosts.install(name, release)
         await author.posts(70)
 
     async with service.client() as client, asyncio.TaskGroup() as tasks:
@@ -92,10 +113,10 @@ async def test_a_cluster_with_a_limit_keeps_its_posts_through_upgrade_and_rollba
             await install("h1", release)
             if level_rises:
                 with pytest.raises(Definite):
-                    await raise_level()
+                    await hosts.raise_level()
             await install("h2", release)
             await install("h3", release)
-        await raise_level()
+        await hosts.raise_level()
         await author.posts(LIMIT)
         posting.cancel()
     await digests_agree(service)
@@ -103,10 +124,46 @@ async def test_a_cluster_with_a_limit_keeps_its_posts_through_upgrade_and_rollba
         return
 
     service.stop_slave("h3")
-    links["h3"].symlink_to(code)
-    service.revive("h3")
+    hosts.restart("h3", earlier)
 
     async def refuses_the_data() -> bool:
-        return "the state has schema version 4" in (service.folder / "h3.log").read_text()
+        return f"the state has schema version {levels.NEWEST}" in (service.folder / "h3.log").read_text()
 
     await until(refuses_the_data, "the earlier release refuses to start")
+
+
+async def test_keys_and_deletions_take_effect_once_through_upgrade_and_rollback(
+    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    earlier = "0.4.0"
+    hosts = Hosts(make_service, tmp_path_factory.mktemp("earlier"), earlier)
+    service = hosts.service
+    await service.ready()
+
+    async def traffic_goes_on() -> None:
+        await asyncio.gather(*(one.goes_on() for one in traffic))
+
+    async with service.client() as client, earlier_library(service, hosts.code) as library:
+        traffic = [KeyedTraffic(client, library, "ann", ""), KeyedTraffic(client, library, "bob", "the token of bob")]
+        async with asyncio.TaskGroup() as tasks:
+            for one in traffic:
+                tasks.create_task(one.run())
+            await traffic_goes_on()
+            for release, kill in ((__version__, False), (earlier, True), (__version__, True)):
+                for name in service.names:
+                    await hosts.install(name, release, kill=kill)
+                    await traffic_goes_on()
+                assert await hosts.levels() == {LEVELS[earlier]}
+
+            await hosts.raise_level()
+            await traffic_goes_on()
+            unknown_outcomes = [one.unknown_outcomes for one in traffic]
+            await hosts.install(await service.leader(), __version__, kill=True)
+            await traffic_goes_on()
+            for one in traffic:
+                one.stop()
+        assert [one.unknown_outcomes for one in traffic] == unknown_outcomes, "at this level, each deletion is answered"
+        for one in traffic:
+            await asyncio.gather(*map(one.check_master, service.client_masters.values()))
+    await digests_agree(service)
+    assert await hosts.levels() == {levels.NEWEST}
