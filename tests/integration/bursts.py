@@ -23,7 +23,7 @@ from tests.integration.subscribers import Model, Post, plain
 from tinysns.client import Client, Definite, Indefinite, Limits, Refusal, SnsError, User
 from tinysns.local.local_cluster import HOWEVER_SLOW
 
-TARGETS = 16  # posts that a burst may delete
+TARGETS = 20  # posts that a burst may delete
 MAX_POSTS = 12  # that a burst adds
 RIVAL_LEAD_CALLS = 3  # with this head start, both callers win some races
 CASES = {
@@ -63,7 +63,6 @@ class Burst:
     def __init__(self, model: Model, random: Random, author: User, other: str, targets: list[int]) -> None:
         self._model, self._author, self._targets = model, author, targets
         self._deadline_writes = random.choice((2, 4, 8))
-        self._closing_seconds = random.choice((0.005, None, None))  # None: at the first answer
         texts = (f"{len(model.posts)}.{n}\n" for n in range(MAX_POSTS))
         self._calls = [
             *(Call("steady", kind, next(texts)) for kind in ("post", "keyed post") * 3),
@@ -118,8 +117,10 @@ class Burst:
         await asyncio.gather(*steady[: max(0, index - RIVAL_LEAD_CALLS)])
         await call.make(user)
 
-    async def _close_early(self, client: Client, calls: list[asyncio.Task[None]]) -> None:
-        await asyncio.wait(calls, timeout=self._closing_seconds, return_when=asyncio.FIRST_COMPLETED)
+    async def _close_early(self, client: Client, answers: list[asyncio.Task[None]]) -> None:
+        """Close the client at the first answer to a deletion, when further calls are most likely in flight."""
+        calls = zip(self._calls_of("closing"), answers, strict=True)
+        await asyncio.wait([answer for call, answer in calls if not call.is_post], return_when=asyncio.FIRST_COMPLETED)
         await client.close()
 
     async def _stored_posts(self) -> list[Post]:
