@@ -8,23 +8,33 @@ from hypothesis import strategies as st
 
 from tinysns.codec import command_from_wire, command_to_wire
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS, Refused
-from tinysns.domain.writes import Command, Follow, Login, Post, Register, Unfollow
+from tinysns.domain.writes import Command, Deletion, Follow, Login, Post, Register, Unfollow
 from tinysns.rpc.server import MAX_RECEIVED_BYTES
 from tinysns.wire.v1 import sns_pb2
 
 NAMES = st.text(f"{string.ascii_letters}{string.digits}_.-", min_size=1, max_size=64)
 TEXTS = st.lists(st.text(st.characters(exclude_categories=("Cs",)), min_size=1), min_size=1, max_size=5).map(tuple)
 HASHES = st.just(b"") | st.binary(min_size=32, max_size=32)
+NUMBERS = st.integers(1, (1 << 64) - 1)
 WRITES = st.one_of(
+    st.builds(Deletion, NAMES, NUMBERS),
     st.builds(Login, NAMES),
     st.builds(Follow, NAMES, NAMES),
     st.builds(Unfollow, NAMES, NAMES),
     st.builds(Post, NAMES, TEXTS),
     st.builds(Register, NAMES, HASHES),
 )
-NUMBERS = st.integers(1, (1 << 64) - 1)
 # Name every field: for a named tuple, Hypothesis also draws those with a default, from all integers.
-COMMANDS = st.builds(Command, NUMBERS, NUMBERS, WRITES, since=st.just(0) | NUMBERS, proof=HASHES, keep_posts=st.just(0))
+COMMANDS = st.builds(
+    Command,
+    NUMBERS,
+    NUMBERS,
+    WRITES,
+    since=st.just(0) | NUMBERS,
+    proof=HASHES,
+    keep_posts=st.just(0),
+    key_session=st.just(0) | NUMBERS,
+)
 
 
 @given(COMMANDS)

@@ -17,7 +17,16 @@ def command_to_wire(command: Command) -> sns_pb2.Command:
         keep_posts=command.keep_posts,
         by_operator=command.by_operator,
     )
-    match command.write:
+    if command.key_session:
+        message.keyed.session = command.key_session
+        _set_write(message.keyed, command.write)
+    else:
+        _set_write(message, command.write)
+    return message
+
+
+def _set_write(message: sns_pb2.Command, write: Write) -> None:
+    match write:
         case Post(author, texts):
             message.post.author = author
             message.post.texts.extend(texts)
@@ -31,7 +40,6 @@ def command_to_wire(command: Command) -> sns_pb2.Command:
             message.register.user, message.register.token_sha256 = user, token_sha256
         case Deletion(author, position):
             message.deletion.author, message.deletion.position = author, position
-    return message
 
 
 def command_from_wire(message: sns_pb2.Command) -> Command:
@@ -40,11 +48,32 @@ def command_from_wire(message: sns_pb2.Command) -> Command:
         raise Refused("a write needs a session: a random number that is not 0")
     if message.number == 0:
         raise Refused("a write needs a number: 1, 2, 3 and so on within its session")
+    command = read_command(message)
+    if command is None:
+        raise Refused("the command holds no write; it must be a login, follow, unfollow, post, register or deletion")
+    check_write(command.write)
+    return command._replace(keep_posts=0) if command.keep_posts else command
+
+
+def read_command(message: sns_pb2.Command) -> Command | None:
+    """Convert a command without validation. Return None if this version does not know its kind of write."""
+    key_session = 0
     write = write_from_wire(message)
     if write is None:
-        raise Refused("the command holds no write; it must be a login, follow, unfollow, post, register or deletion")
-    check_write(write)
-    return Command(message.session, message.number, write, message.since, message.proof, 0, message.by_operator)
+        key_session = message.keyed.session
+        write = write_from_wire(message.keyed)
+        if write is None or not key_session:
+            return None
+    return Command(
+        message.session,
+        message.number,
+        write,
+        message.since,
+        message.proof,
+        message.keep_posts,
+        message.by_operator,
+        key_session,
+    )
 
 
 def write_from_wire(message: sns_pb2.Command) -> Write | None:

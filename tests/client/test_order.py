@@ -2,9 +2,11 @@
 
 import asyncio
 
+import pytest
+
 from tests.client.double import Cluster
 from tests.waiting import until
-from tinysns.client import Session
+from tinysns.client import Client, Limits, Session
 
 
 async def test_a_post_with_a_key_keeps_its_place_and_the_session_of_release_0_4_0(
@@ -25,3 +27,19 @@ async def test_an_abandoned_post_with_a_key_comes_before_the_next_write(cluster:
     cluster.fault = lambda: ""
     await session.post("ada", "second")
     assert [post.text for post in cluster.model.posts] == ["first", "second"]
+
+
+async def test_writes_that_go_alone_do_not_use_up_the_deadlines_of_later_calls(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    loop = asyncio.get_running_loop()
+    async with Client(cluster.router_addresses, limits=Limits(deadline_seconds=100)) as client:
+        ada = client.user("ada")
+        await ada.login()
+        real_time = loop.time
+        monkeypatch.setattr(loop, "time", lambda: real_time() + len(cluster.model.posts))  # a second for each post
+        texts = [str(n) for n in range(120)]
+        calls = asyncio.gather(*(ada.post(text, key="k") for text in texts))
+        await asyncio.create_task(ada.session.drain())
+        assert [post.text for post in cluster.model.posts] == texts
+        await calls

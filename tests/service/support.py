@@ -89,6 +89,7 @@ class LocalSubmitter:
         self._moved = asyncio.Event()
         self._changed = asyncio.Event()
         self.applied_index = 0
+        self.level = state.level
         self.refusal = ""
         self.overload = ""  # why all writes are refused
         self.stopped = False  # while true, no entry is applied

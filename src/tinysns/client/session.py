@@ -66,9 +66,9 @@ class Session:
         self._closed = False
         self._window_changed = self._sender.progress
         self._queue = asyncio.Lock()  # serves the callers of `room` in order
-        self._turn = asyncio.Lock()  # `post_all` holds it until it has submitted its last batch
+        self._turn = asyncio.Lock()  # see `_in_turn`
         self._turn_callers = 0  # they hold it, or wait for it
-        self._last_batch_at = -math.inf
+        self._turn_advanced_at = -math.inf
 
     @property
     def master(self) -> str:
@@ -123,7 +123,7 @@ class Session:
         """Post one text, or all of `texts` or none. Return the first position. Raise Refusal with UNKNOWN_USER.
 
         `key`: a random text that names this post. After Indefinite, repeat the call with the same arguments, in any
-        client. It takes effect once, and returns the same position. It is in flight alone, so later writes wait.
+        client. It takes effect once, and returns the same position.
         """
         return (await self._call(Post(author, tuple(each_text(texts))), key)).position
 
@@ -147,18 +147,22 @@ class Session:
         async with self._in_turn():
             for batch in flow.packed(texts):
                 await flow.add(batch)
-                self._last_batch_at = asyncio.get_running_loop().time()
+                self._turn_advanced_at = asyncio.get_running_loop().time()
         return await flow.finish()
 
     @asynccontextmanager
     async def _in_turn(self) -> AsyncIterator[float]:
-        """Wait for earlier calls of `post_all`, which have deadlines. Yield the seconds that this call has left."""
+        """Wait for earlier calls that keep all later ones back. Yield the seconds that this call has left.
+
+        These are `post_all`, and writes that go alone because of the level. A healthy service can need any time for
+        many of them. So their progress restarts the deadlines of the calls that wait.
+        """
         loop = asyncio.get_running_loop()
         called_at = loop.time()
         self._turn_callers += 1
         try:
             async with self._turn:
-                seconds = max(called_at, self._last_batch_at) + self._limits.deadline_seconds - loop.time()
+                seconds = max(called_at, self._turn_advanced_at) + self._limits.deadline_seconds - loop.time()
                 if seconds <= 0:
                     raise self._no_room()
                 yield seconds
@@ -174,10 +178,16 @@ class Session:
         return Item(write, asyncio.get_running_loop().create_future(), key_session=key_session)
 
     async def _send(self, item: Item) -> Answer:
-        seconds = self._limits.deadline_seconds
-        if self._turn_callers:
-            async with self._in_turn() as left_seconds:
-                seconds = left_seconds
+        if not self._turn_callers and not self._outbox.lacks_level_for(item):
+            return await self._send_within(item, self._limits.deadline_seconds)
+        async with self._in_turn() as seconds:
+            if self._outbox.lacks_level_for(item):
+                answer = await self._send_within(item, seconds)
+                self._turn_advanced_at = asyncio.get_running_loop().time()
+                return answer
+        return await self._send_within(item, seconds)
+
+    async def _send_within(self, item: Item, seconds: float) -> Answer:
         if self._sender.queued or len(self._outbox) >= self._window:
             loop = asyncio.get_running_loop()
             end = loop.time() + seconds
@@ -242,6 +252,8 @@ class Session:
 
     async def drain(self) -> None:
         """Wait until all submitted writes are answered or have failed, at the latest at their deadlines."""
+        async with self._turn:  # earlier calls may not have submitted their writes yet
+            pass
         while self._outbox.awaited:
             self._window_changed.clear()
             await self._window_changed.wait()

@@ -16,9 +16,9 @@ REMOVALS = 3
 """Release 0.3.0: deletions and expiries."""
 ONE_LIMIT = 4
 """Release 0.4.0: posts expire by the limit in the state, whichever limit they carry (storage/retention.py)."""
-NUMBERED_DELETIONS = 5
-"""A deletion is a command, with a number in its session and a stored answer."""
-NEWEST = NUMBERED_DELETIONS
+ALL_NUMBERED = 5
+"""Release 0.5.0: deletions and writes with keys have numbers in the session of their caller."""
+NEWEST = ALL_NUMBERED
 
 
 class LevelTooLow(Refused):

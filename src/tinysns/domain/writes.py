@@ -15,6 +15,9 @@ existed, and a late copy of its first write must not begin it again. Therefore e
 log had reached before the write was first sent (`Command.since`). If sessions that were used after that index may have
 been dropped, the answer is SESSION_EXPIRED, even for number 1.
 
+A write with a *key* has a second name: number 1 of a session whose id follows from the key (`Command.key_session`). If
+that name has an answer, the write gets it, and only uses up its own number. So any process can repeat the write.
+
 Anyone can use a name until it is registered. Then it belongs to the holder of its token. Log and state hold only the
 SHA-256 of the token, which reveals nothing, because the token is random. The master that receives a write adds the hash
 of the token that came with it. Every member checks this hash when the write is applied, not when it is received. So a
@@ -152,6 +155,7 @@ class Command(NamedTuple):
     proof: bytes = b""
     keep_posts: int = 0
     by_operator: bool = False
+    key_session: int = 0
 
 
 @dataclass(frozen=True, slots=True)

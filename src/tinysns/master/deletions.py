@@ -1,4 +1,4 @@
-"""Sns/DeletePost: delete a post without a session, for earlier clients and below the level NUMBERED_DELETIONS.
+"""Sns/DeletePost: delete a post without a session, for earlier clients and below the level ALL_NUMBERED.
 
 The log item has no number and no stored answer. A second one does no harm: no later post gets the same position.
 `found` means that the post existed during the call, and is gone. Calls at the same time can all report that.

@@ -67,3 +67,7 @@ class Submitter(Protocol):
     @property
     def applied_index(self) -> int:
         """The log index up to which listeners have received all effects."""
+
+    @property
+    def level(self) -> int:
+        """The level of the cluster, as far as this master has applied the log."""

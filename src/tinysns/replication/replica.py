@@ -21,7 +21,7 @@ from dataclasses import dataclass
 import raftnode
 
 from tinysns.domain.events import Elected, FirstCommit
-from tinysns.domain.levels import NUMBERED_DELETIONS, LevelTooLow
+from tinysns.domain.levels import ALL_NUMBERED, LevelTooLow
 from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post, stand_in
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
@@ -114,8 +114,9 @@ class Replica:
     def submit(self, command: Command) -> "asyncio.Future[Answer]":
         if refusal := self.problem:
             raise NotServing(refusal)
-        if isinstance(command.write, Deletion) and (level := self._state.level) < NUMBERED_DELETIONS:
-            raise LevelTooLow(f"a deletion is a write from level {NUMBERED_DELETIONS} on, not {level}; call DeletePost")
+        if (command.key_session or isinstance(command.write, Deletion)) and self.level < ALL_NUMBERED:
+            remedy = "send the keyed command by itself" if command.key_session else "call DeletePost"
+            raise LevelTooLow(f"this write needs level {ALL_NUMBERED}, but the cluster has {self.level}; {remedy}")
         name = command.session, command.number
         if name not in self._pending:
             is_post = isinstance(command.write, Post)
@@ -150,6 +151,10 @@ class Replica:
     @property
     def applied_index(self) -> int:
         return self._visible
+
+    @property
+    def level(self) -> int:
+        return self._state.level
 
     # -- for the master ------------------------------------------------------------------------------------------------
 

@@ -179,12 +179,13 @@ class WriteStream:
         """Send all ready answers as one message. Then raise the error of the next write or of the stream, if any."""
         message = sns_pb2.Answers()
         error: BaseException | None = None
+        level = self._submitter.level
         while self._waiting and self._waiting[0].answer.done():
             number, future, _, size_bytes = self._waiting[0]
             if (raised := future.exception()) is None:
-                _add_answer(message, number, future.result())
+                _add_answer(message, number, future.result(), level)
             elif isinstance(raised, Refused):
-                message.answers.add(number=number, outcome=sns_pb2.INVALID, detail=str(raised))
+                message.answers.add(number=number, outcome=sns_pb2.INVALID, detail=str(raised), level=level)
             else:
                 error = raised
                 break
@@ -202,11 +203,12 @@ class WriteStream:
             raise failure
 
 
-def _add_answer(message: sns_pb2.Answers, number: int, answer: Answer) -> None:
+def _add_answer(message: sns_pb2.Answers, number: int, answer: Answer, level: int) -> None:
     message.answers.add(
         number=number,
         outcome=cast(sns_pb2.Outcome, int(answer.outcome)),
         position=answer.position,
         expected=answer.expected,
         detail=_DETAILS.get(answer.outcome),
+        level=level,
     )

@@ -44,7 +44,7 @@ _SWEEP_SECONDS = 0.02
 _TOKEN = "SELECT coalesce(token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
 _LAST_FOLLOW = "SELECT since, until FROM follows WHERE user = ? AND target = ? ORDER BY since DESC LIMIT 1"
 
-MAX_KEPT_DELETIONS = 10_000  # they fit into one message; a timeline that resumes does not learn of older ones
+MAX_KEPT_DELETIONS = 10_000  # a timeline that resumes does not learn of older ones
 
 _POSTS_PER_STATEMENT = 128
 # Without OR FAIL, SQLite copies each page that the statement changes to a temporary file, to be able to undo it.

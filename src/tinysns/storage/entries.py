@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from google.protobuf.message import DecodeError
 
-from tinysns.codec import command_to_wire, write_from_wire
+from tinysns.codec import command_to_wire, read_command
 from tinysns.domain import levels
 from tinysns.domain.writes import Command, Deletion
 from tinysns.storage.retention import Expiry
@@ -61,7 +61,7 @@ def decode_entry(data: bytes) -> Decoded:
         entry = log_pb2.Entry.FromString(data)
     except DecodeError:
         return Decoded(0, [], unreadable=1)
-    read = [*map(_read, entry.commands), *(_parse(item.command) for item in entry.items)]
+    read = [*map(read_command, entry.commands), *(_parse(item.command) for item in entry.items)]
     commands = [item for item in read if isinstance(item, Command)]
     items = tuple(item for item in read if isinstance(item, Item)) if len(commands) < len(read) else ()
     return Decoded(entry.time_unix_ns, commands, len(read) - len(commands) - len(items), items)
@@ -69,7 +69,8 @@ def decode_entry(data: bytes) -> Decoded:
 
 def _parse(data: bytes) -> Command | Item | None:
     try:
-        return _read(sns_pb2.Command.FromString(data)) or _read_expiry(data) or _read_deletion(data) or _read_rise(data)
+        command = read_command(sns_pb2.Command.FromString(data))
+        return command or _read_expiry(data) or _read_deletion(data) or _read_rise(data)
     except DecodeError:
         return None
 
@@ -90,12 +91,3 @@ def _read_expiry(data: bytes) -> Expiry | None:
     if not message.keep_posts:
         return None
     return Expiry(message.keep_posts, message.gone_position, message.mark_position)
-
-
-def _read(message: sns_pb2.Command) -> Command | None:
-    write = write_from_wire(message)
-    if write is None:
-        return None
-    return Command(
-        message.session, message.number, write, message.since, message.proof, message.keep_posts, message.by_operator
-    )

@@ -5,7 +5,7 @@ no IO themselves: they ask for stored facts (facts.py). No decoded command may r
 stop every member.
 
 Each executed command takes a number within its entry (domain/positions.py), whatever its outcome. A post takes one for
-each of its texts. Retries, gaps and expired sessions take none.
+each of its texts. Retries, repeated keys, gaps and expired sessions take none.
 
 If an entry has not enough numbers for a command, that command is INVALID. So are all later ones that would be executed.
 They do not use up a number of their session. Proposers avoid this, because they keep entries far smaller. A post
@@ -101,6 +101,8 @@ class Ledger:
         for command in commands:
             proof = command.proof
             answer = self.sessions.recall(command.session, command.number, entry_index, command.since, proof)
+            if answer is None and command.key_session:
+                answer = self._repeat_key(command, entry_index, changes)
             fresh = answer is None
             if answer is None:
                 size = _numbers_taken(command.write)
@@ -120,6 +122,9 @@ class Ledger:
                     answer = Answer(outcome, position)
                     self.sessions.remember(command.session, command.number, entry_index, answer, proof)
                     changes.use(command.session)
+                    if command.key_session:
+                        self.sessions.remember(command.key_session, 1, entry_index, answer, proof)
+                        changes.use(command.key_session)
             effects.append(Effect(entry_index, command, answer, fresh, time_unix_ns))
         # Commands of earlier releases have no `since`. Those releases did not limit the number of sessions.
         if any(effect.command.since for effect in effects):
@@ -147,6 +152,18 @@ class Ledger:
         """Call this when all changes are stored."""
         self.users.committed()
         self.follows.committed()
+
+    def _repeat_key(self, command: Command, entry_index: int, changes: Changes) -> Answer | None:
+        """If the command's key has an answer, store that for the command as well, and return it."""
+        # No `since`: the command's own session has shown that it is no late copy.
+        answer = self.sessions.recall(command.key_session, 1, entry_index, proof=command.proof)
+        if answer is None:
+            return None
+        if answer.outcome is Outcome.SESSION_EXPIRED:  # many other writes have used the key as their session
+            answer = Answer(Outcome.DENIED)
+        self.sessions.remember(command.session, command.number, entry_index, answer, command.proof)
+        changes.use(command.session)
+        return answer
 
     def _may(self, write: Write, proof: bytes) -> bool:
         """Return whether this write may take effect with the token hash `proof`.

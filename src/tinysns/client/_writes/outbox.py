@@ -8,13 +8,13 @@ flight even if its caller has given up.
        ^                  |
        +---- renew -------+   in a new session, after SESSION_EXPIRED or INVALID, if certainly not executed
 
-Numbers order only the writes of one session. So some writes go *alone*: no other write is in flight with them.
+Numbers order only the writes of one session. So a write that leaves the session goes *alone*: no other write is in
+flight with it. A sign-up and a change of the token always do, because a session belongs to one token.
 
-- A write with a key is number 1 of a session whose id follows from the key. A repetition from any process then gets
-  the stored answer, and servers need no second rule.
-- A write that changes the token ends the session, because a session belongs to one token.
-- A deletion goes alone until the service has executed one. Below the level NUMBERED_DELETIONS, its answer is INVALID.
-  It then stays in flight *unnumbered*, for a call of DeletePost (unnumbered.py).
+Two more kinds go alone until an answer has shown the level ALL_NUMBERED:
+
+- A post with a key is then sent as number 1 of its key's session (domain/writes.py).
+- A deletion may get the answer INVALID. It then stays in flight *unnumbered*, for a call of DeletePost (unnumbered.py).
 """
 
 import asyncio
@@ -23,8 +23,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from tinysns.client.errors import Definite, Forgotten, Indefinite, Reason, SnsError, UnknownOutcome, definite
+from tinysns.domain.levels import ALL_NUMBERED
 from tinysns.domain.positions import entry_of
-from tinysns.domain.writes import Answer, Deletion, Outcome, Write
+from tinysns.domain.writes import Answer, Command, Deletion, Outcome, Write
 
 
 @dataclass(slots=True, eq=False)
@@ -36,6 +37,8 @@ class Item:
     since: int = 0
     number: int = 0  # 0: not sent
     tries: int = 0
+    is_alone: bool = False
+    """This is decided with its number."""
     key_session: int = 0
     """The session that follows from its key; 0: it has no key."""
     new_token: str | None = None
@@ -62,7 +65,8 @@ class Outbox:
         """The token to which the session belongs."""
         self.unnumbered: Item | None = None
         """The deletion in flight, if it needs a call of DeletePost."""
-        self._are_deletions_numbered = False
+        self.level = 0
+        """That of the cluster, from the last answer."""
         self._number = 0  # the last one assigned
         self._waiting: deque[Item] = deque()
         self._on_the_way: dict[int, Item] = {}
@@ -92,6 +96,14 @@ class Outbox:
         """The login of a sign-up has no token. Its repetition with the new one must find the same session."""
         return "" if item.second_write else self.token
 
+    def command_of(self, item: Item) -> Command:
+        if item.is_alone and item.key_session:
+            return Command(item.key_session, item.number, item.write, item.since)
+        return Command(self.session, item.number, item.write, item.since, key_session=item.key_session)
+
+    def lacks_level_for(self, item: Item) -> bool:
+        return self.level < ALL_NUMBERED and (item.key_session != 0 or isinstance(item.write, Deletion))
+
     def add(self, item: Item) -> None:
         self._waiting.append(item)
 
@@ -116,9 +128,10 @@ class Outbox:
             if item.future.done() and not item.is_half_done:
                 self._waiting.popleft()
                 continue
-            if self._on_the_way and (self._goes_alone(item) or self._goes_alone(next(iter(self._on_the_way.values())))):
+            item.is_alone = item.second_write is not None or item.new_token is not None or self.lacks_level_for(item)
+            if self._on_the_way and (item.is_alone or next(iter(self._on_the_way.values())).is_alone):
                 return
-            if item.key_session:
+            if item.is_alone and item.key_session:
                 item.number = 1
             else:
                 self._number += 1
@@ -147,19 +160,18 @@ class Outbox:
         if answer is not None and answer.outcome is Outcome.SESSION_EXPIRED:
             self._renew(answer)
             return True
-        if answer is not None and isinstance(item.write, Deletion):
-            self._are_deletions_numbered = answer.outcome is not Outcome.INVALID
-            if not self._are_deletions_numbered and len(self._on_the_way) == 1:
-                self.take_back_try()
-                self.unnumbered = item
-                return True
+        is_invalid = answer is not None and answer.outcome is Outcome.INVALID
+        if is_invalid and isinstance(item.write, Deletion) and len(self._on_the_way) == 1:
+            self.take_back_try()
+            self.unnumbered = item
+            return True
         del self._on_the_way[number]
         if answer is None:
             _fail(
                 item,
                 UnknownOutcome(detail or "the answer to this write comes from a newer release; update this program"),
             )
-        elif answer.outcome is Outcome.INVALID:
+        elif is_invalid:
             _fail(item, definite(Reason.INVALID, detail or "the service refuses this write as malformed"))
             self._refused_number = min(number, self._refused_number or number)
         else:
@@ -197,11 +209,6 @@ class Outbox:
         self._start_session([], error)
         while self._waiting:
             _fail(self._waiting.popleft(), error)
-
-    def _goes_alone(self, item: Item) -> bool:
-        if isinstance(item.write, Deletion):
-            return not self._are_deletions_numbered
-        return item.key_session != 0 or item.new_token is not None
 
     def _complete(self, item: Item, answer: Answer) -> None:
         if item.second_write and answer.outcome is Outcome.DONE:

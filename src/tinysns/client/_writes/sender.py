@@ -35,7 +35,7 @@ from tinysns.client._writes.outbox import Item, Outbox
 from tinysns.client.waits import Waiting
 from tinysns.codec import command_to_wire
 from tinysns.domain.positions import entry_of
-from tinysns.domain.writes import Command, Deletion
+from tinysns.domain.writes import Deletion
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import sns_pb2
 
@@ -126,11 +126,12 @@ class Sender:
                 self._outbox.take_back_try()
                 self._become_sending(self.link)
                 return None
-        return command_to_wire(Command(item.key_session or self._outbox.session, item.number, item.write, item.since))
+        return command_to_wire(self._outbox.command_of(item))
 
     def on_answer(self, answer: sns_pb2.Answer) -> None:
         outbox = self._outbox
         self._masters.note_log_index(entry_of(answer.position))
+        outbox.level = answer.level
         must_send_again = outbox.answered(answer.number, results.decode_answer(answer), answer.detail)
         self.progress.set()
         if not outbox.on_the_way:

@@ -1,4 +1,4 @@
-"""Delete a post with DeletePost, in a cluster below the level NUMBERED_DELETIONS.
+"""Delete a post with DeletePost, in a cluster below the level ALL_NUMBERED.
 
 This call has no stored answer. After a try with an unknown effect, a missing post or a refusal proves nothing.
 """

@@ -37,7 +37,7 @@ NO_SPACE: Outcome
 NO_SUCH_POST: Outcome
 
 class Command(_message.Message):
-    __slots__ = ("session", "number", "login", "follow", "unfollow", "post", "register", "deletion", "since", "proof", "keep_posts", "by_operator")
+    __slots__ = ("session", "number", "login", "follow", "unfollow", "post", "register", "deletion", "keyed", "since", "proof", "keep_posts", "by_operator")
     SESSION_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     LOGIN_FIELD_NUMBER: _ClassVar[int]
@@ -46,6 +46,7 @@ class Command(_message.Message):
     POST_FIELD_NUMBER: _ClassVar[int]
     REGISTER_FIELD_NUMBER: _ClassVar[int]
     DELETION_FIELD_NUMBER: _ClassVar[int]
+    KEYED_FIELD_NUMBER: _ClassVar[int]
     SINCE_FIELD_NUMBER: _ClassVar[int]
     PROOF_FIELD_NUMBER: _ClassVar[int]
     KEEP_POSTS_FIELD_NUMBER: _ClassVar[int]
@@ -58,11 +59,12 @@ class Command(_message.Message):
     post: Post
     register: Register
     deletion: DeletePostRequest
+    keyed: Command
     since: int
     proof: bytes
     keep_posts: int
     by_operator: bool
-    def __init__(self, session: _Optional[int] = ..., number: _Optional[int] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., follow: _Optional[_Union[Follow, _Mapping]] = ..., unfollow: _Optional[_Union[Unfollow, _Mapping]] = ..., post: _Optional[_Union[Post, _Mapping]] = ..., register: _Optional[_Union[Register, _Mapping]] = ..., deletion: _Optional[_Union[DeletePostRequest, _Mapping]] = ..., since: _Optional[int] = ..., proof: _Optional[bytes] = ..., keep_posts: _Optional[int] = ..., by_operator: _Optional[bool] = ...) -> None: ...
+    def __init__(self, session: _Optional[int] = ..., number: _Optional[int] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., follow: _Optional[_Union[Follow, _Mapping]] = ..., unfollow: _Optional[_Union[Unfollow, _Mapping]] = ..., post: _Optional[_Union[Post, _Mapping]] = ..., register: _Optional[_Union[Register, _Mapping]] = ..., deletion: _Optional[_Union[DeletePostRequest, _Mapping]] = ..., keyed: _Optional[_Union[Command, _Mapping]] = ..., since: _Optional[int] = ..., proof: _Optional[bytes] = ..., keep_posts: _Optional[int] = ..., by_operator: _Optional[bool] = ...) -> None: ...
 
 class Commands(_message.Message):
     __slots__ = ("commands", "with_tokens", "tokens")
@@ -113,18 +115,20 @@ class Register(_message.Message):
     def __init__(self, user: _Optional[str] = ..., token_sha256: _Optional[bytes] = ...) -> None: ...
 
 class Answer(_message.Message):
-    __slots__ = ("number", "outcome", "position", "expected", "detail")
+    __slots__ = ("number", "outcome", "position", "expected", "detail", "level")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     EXPECTED_FIELD_NUMBER: _ClassVar[int]
     DETAIL_FIELD_NUMBER: _ClassVar[int]
+    LEVEL_FIELD_NUMBER: _ClassVar[int]
     number: int
     outcome: Outcome
     position: int
     expected: int
     detail: str
-    def __init__(self, number: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., position: _Optional[int] = ..., expected: _Optional[int] = ..., detail: _Optional[str] = ...) -> None: ...
+    level: int
+    def __init__(self, number: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., position: _Optional[int] = ..., expected: _Optional[int] = ..., detail: _Optional[str] = ..., level: _Optional[int] = ...) -> None: ...
 
 class Answers(_message.Message):
     __slots__ = ("answers",)
