@@ -57,3 +57,10 @@ async def test_after_a_lost_answer_the_outcome_is_unknown(monkeypatch: pytest.Mo
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         with pytest.raises(Indefinite):
             await client.delete_post("ada", 1)
+
+
+@pytest.mark.parametrize("position", [True, None, 1.0, -1, 1 << 64])
+async def test_a_wrong_position_fails_only_its_own_call(client: Client, position) -> None:
+    with pytest.raises(Definite, match="position is a whole number"):
+        await client.delete_post("ada", position)
+    await client.user("ada").login()

@@ -223,6 +223,8 @@ class Session:
         deadline (default: `Limits.deadline_seconds`), it raises Indefinite if the write was sent. The session sends
         such a write again only before its next one.
 
+        This write can overtake calls that wait behind `post_all`, a deletion or a post with a key. Await those first.
+
         Raise Definite for invalid input or a closed session, and RuntimeError if the window has no room.
         """
         return self._submit(self._item(write), deadline_seconds)

@@ -122,7 +122,7 @@ def check_write(write: Write) -> None:
                 raise Refused("to register a name, send the SHA-256 of its token (32 bytes)")
         case Deletion(author, position):
             check_name(author)
-            if not isinstance(position, Integral) or not 0 <= position < 1 << 64:
+            if isinstance(position, bool) or not isinstance(position, Integral) or not 0 <= position < 1 << 64:
                 raise Refused(f"position is a whole number from 0 to {(1 << 64) - 1}, not {position!r:.80}")
 
 
