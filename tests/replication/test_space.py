@@ -13,7 +13,7 @@ import pytest
 
 from tests.replication.cluster import Cluster, Member, running, until
 from tests.storage.logs import Log
-from tinysns.domain.writes import Deletion, Follow, Login, Outcome, Post, Unfollow
+from tinysns.domain.writes import Command, Deletion, Follow, Login, Outcome, Post, Unfollow
 from tinysns.master.member_data import reclaim_space
 from tinysns.master.snapshot_sender import SnapshotSender
 from tinysns.replication import applier, disk_space, survey
@@ -164,6 +164,21 @@ async def test_a_post_is_deleted_while_all_disks_are_full(tmp_path: Path, free) 
         free["h1"] = free["h2"] = free["h3"] = 60 * MIB
         await until(everywhere(cluster, lambda m: "h1, h2, h3" in m.replica.no_space), "all know it")
         assert (await member.write(11, 2, Deletion("ann", position))).outcome is Outcome.DONE
+
+
+async def test_a_key_keeps_its_first_answer_whether_the_disks_are_full_or_not(tmp_path: Path, free) -> None:
+    async with running(tmp_path) as cluster:
+        await with_posts(cluster, 1)
+        submit, post = cluster.members[1].replica.submit, Post("ann", ("x",))
+        stored = await submit(Command(11, 1, post, key_session=98))
+        free["h1"] = free["h2"] = free["h3"] = 60 * MIB
+        await until(everywhere(cluster, lambda m: "h1, h2, h3" in m.replica.no_space), "all know it")
+        assert await submit(Command(11, 2, post, key_session=98)) == stored
+        refused = await submit(Command(11, 3, post, key_session=99))
+        free["h1"] = free["h2"] = free["h3"] = 100_000 * MIB
+        await until(everywhere(cluster, lambda m: not m.replica.no_space), "all have space")
+        assert await submit(Command(11, 4, post, key_session=99)) == refused
+        assert (stored.outcome, refused.outcome) == (Outcome.DONE, Outcome.NO_SPACE)
 
 
 async def test_tight_disks_keep_no_long_log_for_a_copy(tmp_path: Path, free, monkeypatch) -> None:
