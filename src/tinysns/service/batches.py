@@ -4,6 +4,7 @@ All timelines share an item, so it is serialised at most once for each interface
 in a message. It needs several times as much memory.
 """
 
+import sys
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
@@ -36,7 +37,7 @@ def size_of(posts: Sequence[StoredPost]) -> Size:
     wide_bytes = 0
     for text in filterfalse(str.isascii, texts):
         utf8_bytes += len(text.encode()) - len(text)
-        wide_bytes += 4 * len(text)  # with one emoji, Python needs four bytes for every character, beside the UTF-8
+        wide_bytes += sys.getsizeof(text)  # beside the UTF-8, Python keeps up to four bytes for every character
     return Size(
         weight_bytes=len(posts) * _OVERHEAD_BYTES + utf8_bytes,
         memory_bytes=_BATCH_MEMORY_BYTES + len(posts) * _POST_MEMORY_BYTES + _TEXT_COPIES * utf8_bytes + wide_bytes,

@@ -13,6 +13,7 @@ from tinysns.wire.v1.sns_pb2 import TimelineRequest
 FIRST_PAGE_POSTS = 64
 _MAX_PAGE_DELETIONS = 512
 _USUAL_CHARACTER_BYTES = 4  # of memory; tiny posts and wide characters need more
+_CUT_SHARE = 0.95  # a long page is cut to this share of its limit, so that one cut is usually enough
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,8 +73,8 @@ def read_page(lookups: Lookups, user: str, progress: Progress, max_posts: int, m
 def _read_posts(lookups: Lookups, user: str, after_position: int, max_posts: int, max_bytes: int) -> TimelinePage:
     found = lookups.timeline(user, after_position, max_posts, max_bytes // _USUAL_CHARACTER_BYTES)
     posts = found.posts
-    while len(posts) > 1 and size_of(posts).memory_bytes > max_bytes:
-        posts = posts[: len(posts) * 3 // 4]
+    while len(posts) > 1 and (size_bytes := size_of(posts).memory_bytes) > max_bytes:
+        posts = posts[: max(1, int(len(posts) * _CUT_SHARE * max_bytes / size_bytes))]
     if found.complete and len(posts) == len(found.posts):
         return TimelinePage(found.applied_index, posts)
     return TimelinePage(entry_of(posts[-1].position) - 1, posts)
