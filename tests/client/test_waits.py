@@ -10,6 +10,7 @@ from tests.client.double import Cluster
 from tests.waiting import fast_forward, until
 from tinysns.client import Client, Indefinite, Limits, Wait
 from tinysns.client.waits import Waits
+from tinysns.domain.writes import Follow, Login, Post
 
 LIMITS = Limits(deadline_seconds=60.0, try_seconds=0.05, connect_seconds=60.0, notice_seconds=1.0)
 
@@ -110,3 +111,23 @@ def test_a_second_try_to_connect_gets_notices_on_its_own_loop() -> None:
 
     asyncio.run(wait(0))
     asyncio.run(wait(1))
+
+
+async def test_an_error_in_on_wait_is_logged_and_ends_nothing(caplog: pytest.LogCaptureFixture) -> None:
+    told: list[Wait] = []
+
+    def on_wait(wait: Wait) -> None:
+        told.append(wait)
+        if wait.over:
+            raise BrokenPipeError
+
+    limits = Limits(deadline_seconds=60.0, connect_seconds=60.0, notice_seconds=0.2)
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits, on_wait=on_wait) as client:
+        cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
+        async with client.timeline("bob") as timeline:
+            await cluster.kill_masters()
+            await until(lambda: told and not told[-1].over)
+            await cluster.start_masters()
+            cluster.write(Post("ada", ("hello",)))
+            assert (await anext(timeline)).text == "hello"
+    assert "BrokenPipeError" in caplog.text

@@ -31,7 +31,7 @@ def ignore_wait(_: Wait) -> None:
 
 
 class Waits:
-    """The waits of one client. `on_wait` gets the notices on the event loop, and must not block or raise."""
+    """The waits of one client. `on_wait` gets the notices on the event loop, and must not block."""
 
     def __init__(self, on_wait: Callable[[Wait], None] | None, after_seconds: float) -> None:
         self._on_wait, self._after_seconds = on_wait, after_seconds
@@ -76,13 +76,20 @@ class Waits:
         if oldest is not None and loop.time() - since >= self._after_seconds:
             if notice is None:
                 self._began, self._notice = since, Wait(oldest.what, loop.time() - since, oldest.reason, over=False)
-                on_wait(self._notice)
+                _notify(on_wait, self._notice)
             return
         if oldest is not None and timer is None:
             self._timer = loop.call_later(since + self._after_seconds - loop.time(), self._check, on_wait)
         if notice is not None:
             self._notice = None
-            on_wait(Wait(notice.what, loop.time() - self._began, notice.reason, over=True))
+            _notify(on_wait, Wait(notice.what, loop.time() - self._began, notice.reason, over=True))
+
+
+def _notify(on_wait: Callable[[Wait], None], wait: Wait) -> None:
+    try:
+        on_wait(wait)
+    except Exception:  # the program's function can run in the task of a stream, whose crash would end the client
+        log.exception("on_wait has failed")
 
 
 class Waiting:
