@@ -65,3 +65,11 @@ def test_a_history_keeps_the_end_of_its_first_opening() -> None:
         assert not cursor.is_at_end
         cursor.advance(Posts(posts=at(position), end_position=end_position))
     assert cursor.is_at_end
+
+
+@pytest.mark.parametrize("from_now", [False, True])
+def test_skipped_posts_do_not_move_the_start_past_unread_deletions(from_now: bool) -> None:
+    request = TimelineRequest(after_position=4, newest=1, backlog=from_now, deletions=True)
+    cursor = Cursor(request, skips_backlog=from_now)
+    cursor.advance(Posts(posts=at(8), deleted=at(1, 2), cursor=9, deletions_cursor=6))
+    assert (cursor.start_position, request.after_position) == (4, 9)

@@ -26,9 +26,9 @@ class Cursor:
         return self._end_position is not None and self.request.after_position >= self._end_position
 
     def advance(self, message: Posts) -> int | None:
-        """Move past a message. Return the position after which its posts are new, or None if it is no batch.
+        """Move past a message. Return the position after which its posts are new.
 
-        A message can repeat posts, because a master sends the posts of one write together.
+        Return None if the consumer needs nothing of it, as with a message that only has `caught_up`.
         """
         request = self.request
         posts = message.posts
@@ -54,6 +54,8 @@ class Cursor:
 
     def _start_of(self, first: Posts, new_after: int) -> int:
         if not self.request.newest:
+            return self.request.after_position
+        if self.request.deletions and self.request.after_position:  # a later start would pass unread deletions
             return self.request.after_position
         for post in first.posts:
             if post.position > new_after:
