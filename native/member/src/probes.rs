@@ -39,6 +39,17 @@ pub(crate) struct Probes {
     term: u64,
 }
 
+impl Probes {
+    /// Returns whether the term is new. The pulses of an earlier leader then do not count.
+    fn enter_term(&mut self, term: u64) -> bool {
+        let is_new = std::mem::replace(&mut self.term, term) != term;
+        if is_new {
+            self.pulse_waits = Duration::ZERO;
+        }
+        is_new
+    }
+}
+
 /// Measures how long one index takes to reach the value that another one had.
 #[derive(Default)]
 struct Stopwatch {
@@ -83,7 +94,7 @@ impl Member {
             return;
         }
         let commit = raft.raft_log.committed;
-        if std::mem::replace(&mut self.probes.term, raft.term) != raft.term {
+        if self.probes.enter_term(raft.term) {
             self.probes.standings = Standings::inherit(&self.probes.aside);
             self.probes.commit = Stopwatch::default();
         }
@@ -103,7 +114,7 @@ impl Member {
         if from != self.raft.raft.leader_id {
             return;
         }
-        self.probes.term = self.raft.raft.term;
+        self.probes.enter_term(self.raft.raft.term);
         self.probes.leaders_commit = probe.commit;
         let lag = self.own_lag();
         self.out.push(Action::Send { to: from, frame: Frame::Lag { sent_at: probe.sent_at, lag } });
@@ -119,7 +130,14 @@ impl Member {
         let line = Lag { time: round_trip - shortest, stage: Stage::Line };
         // a process that does not run also writes late, which is no fault of its disk
         let factor = if reported.stage == Stage::Line { 1 } else { 2 };
-        self.sample(from, if reported.time > line.time * factor { reported } else { line });
+        let counts = reported.stage != Stage::Line || self.probes.aside.contains_key(&from) || self.can_compare_lines();
+        self.sample(from, if counts && reported.time > line.time * factor { reported } else { line });
+    }
+
+    /// Either end of a link can cause a missed pulse. Only the answers of the other standbys show which one it is.
+    fn can_compare_lines(&self) -> bool {
+        let mut standbys = self.memberships.latest().voters.iter().filter_map(|voter| self.links.get(voter));
+        standbys.clone().count() > 1 && standbys.all(|link| link.round_trip.is_some())
     }
 
     /// As leader: steps aside with the next probe, unless too many voters are aside.

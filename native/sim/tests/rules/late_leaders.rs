@@ -161,3 +161,17 @@ fn a_reader_suspects_no_leader() {
     group.network.cut(1, 4);
     assert!(group.until(ms(1000), |group| group.view(4).leader == 0) > ms(250));
 }
+
+#[test]
+fn no_standby_steps_aside_for_the_pauses_of_its_leader() {
+    for (voters, down) in [(3, 0), (3, 1), (4, 0), (4, 1), (5, 2)] {
+        let mut group = tolerant_group(voters, 1);
+        group.clients_active = false;
+        (2..2 + down).for_each(|node| group.kill(node, None));
+        group.host(1).quota = Some(Quota { runs: ms(830), period: ms(1030) });
+        for _ in 0..200 {
+            group.pass(ms(100));
+            assert!(group.process(1).aside.keys().all(|node| *node == 1), "{down} of {voters} are down");
+        }
+    }
+}
