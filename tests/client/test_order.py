@@ -6,7 +6,7 @@ import pytest
 
 from tests.client.double import Cluster
 from tests.waiting import until
-from tinysns.client import Client, Limits, Session
+from tinysns.client import Client, Definite, Limits, Session
 
 
 async def test_a_post_with_a_key_keeps_its_place_and_the_session_of_release_0_4_0(
@@ -43,3 +43,13 @@ async def test_writes_that_go_alone_do_not_use_up_the_deadlines_of_later_calls(
         await asyncio.create_task(ada.session.drain())
         assert [post.text for post in cluster.model.posts] == texts
         await calls
+
+
+async def test_a_call_whose_turn_comes_while_its_client_closes_is_definite(cluster: Cluster) -> None:
+    async with Client(cluster.router_addresses) as client:
+        ada = client.user("ada")
+        await ada.login()
+        second = asyncio.create_task(ada.post("second"))
+        await ada.post("first", key="k")
+    with pytest.raises(Definite):
+        await second

@@ -340,8 +340,12 @@ async def test_closing_fails_unanswered_writes(cluster: Cluster) -> None:
         await session.login("ada")
         cluster.leader.hang()
         answer = session.submit(Post("ada", ("x",)))
+        await until(lambda: session._outbox.on_the_way)
+        unsent = session.submit(Post("ada", ("y",)))
     with pytest.raises(Indefinite, match="closed"):
         await answer
+    with pytest.raises(Definite, match="not sent"):
+        await unsent
 
 
 async def test_closing_while_there_is_no_master_is_no_crash(cluster: Cluster) -> None:

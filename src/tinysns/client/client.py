@@ -109,7 +109,8 @@ class Client(Reads):
         check_loop(self._loop)
         async with self._changing_state:
             self._state = "closed"
-            await asyncio.gather(*(session.close() for session in self._sessions))
+            for session in list(self._sessions):  # at once: a call that waits must not find only the client closed
+                session.fail("the session was closed before the answer")
             self._masters.close("the client was closed before the answer")
             await self._tasks.stop()
             self._loop = None
