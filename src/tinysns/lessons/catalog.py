@@ -54,13 +54,16 @@ async def _let_client_retry(scene: Scene, posting: "asyncio.Task[None]") -> None
 
 
 async def _post_while_bob_is_away(scene: Scene) -> None:
-    async with (await scene.client(LEADER)).timeline(BOB, newest=1) as timeline:
+    bob = await scene.client(LEADER)
+    async with bob.timeline(BOB, newest=1) as timeline:
         await scene.post()
         scene.receive(f"{BOB} has his timeline open on {LEADER}, and receives", [await anext(timeline)])
         scene.kill_leader()
-        await scene.post()
-        await scene.post()
-        posts = [await anext(timeline)]  # only this call opens it again
+    # An open timeline would resume at once. This one must be away during both posts.
+    await scene.post()
+    await scene.post()
+    async with bob.timeline(BOB, timeline.cursor) as timeline:
+        posts = [await anext(timeline)]
         while not posts[-1].text.endswith("/3"):
             posts.append(await anext(timeline))
         scene.receive(f"{BOB}'s client opens the timeline on another host, and receives", posts)
@@ -118,7 +121,7 @@ LESSONS = {
         "Others go on posting while a client changes its master, and the next master cannot know what the client has."
         " A post has the same position on all masters. So the client sends the position of its last post, the cursor,"
         " and the timeline continues after it.",
-        ("service/timeline.py", "Timeline._open"),
+        ("service/progress.py", "Progress.of_request"),
     ),
     "reads": Lesson(
         "Why can't a leader just answer a read?",
