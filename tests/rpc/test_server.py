@@ -92,8 +92,9 @@ async def test_with_keepalive_the_stream_of_a_client_that_is_gone_ends() -> None
                 await ended.wait()
 
 
-async def test_a_connection_has_a_short_send_queue_from_its_start() -> None:
+async def test_a_connection_has_a_short_send_queue_from_its_start(monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise, a ping to a client on a slow line waits for longer than its timeout."""
+    monkeypatch.delattr(socket, "TCP_NOTSENT_LOWAT", raising=False)  # as in the Python that the set-up fetches
     async with serving("Wait", grpc.unary_unary_rpc_method_handler(lambda *_: b"")) as (port,):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         await reader.read(1)
@@ -101,7 +102,7 @@ async def test_a_connection_has_a_short_send_queue_from_its_start() -> None:
         for descriptor in os.listdir("/proc/self/fd"):
             with suppress(OSError), lost_hosts._borrowed(int(descriptor)) as connection:
                 if connection.getpeername() and connection.getsockname()[1:2] == (port,):
-                    limits.append(connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT))
+                    limits.append(connection.getsockopt(socket.IPPROTO_TCP, lost_hosts.TCP_NOTSENT_LOWAT))
         writer.close()
     assert limits == [lost_hosts.MAX_UNSENT_BYTES]
 

@@ -25,6 +25,7 @@ _KERNEL_DEFAULT = 0
 _LOST_PROBES = 2
 _CHECKS_PER_TIMEOUT = 4
 _DESCRIPTORS_PER_TURN = 100  # about a millisecond of the event loop
+TCP_NOTSENT_LOWAT = 25  # of Linux; the `socket` of a portable Python, such as that of conda-forge, lacks the name
 # From struct tcp_info in linux/tcp.h: tcpi_probes, tcpi_unacked, tcpi_last_data_sent, tcpi_snd_wnd.
 _TCP_INFO = struct.Struct("=3xB20xI16xI180xI")
 
@@ -46,7 +47,7 @@ def limit_unsent_bytes(ports: Collection[int]) -> None:
     for descriptor in os.listdir("/proc/self/fd"):
         with suppress(OSError), _borrowed(int(descriptor)) as listener:  # most are no sockets
             if listener.family in (socket.AF_INET, socket.AF_INET6) and listener.getsockname()[1] in ports:
-                listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, MAX_UNSENT_BYTES)
+                listener.setsockopt(socket.IPPROTO_TCP, TCP_NOTSENT_LOWAT, MAX_UNSENT_BYTES)
 
 
 async def watch_connections(ports: Collection[int], seconds: float) -> None:
