@@ -16,7 +16,7 @@ from tinysns import storage
 
 PACKAGE = Path(storage.__file__).parent
 _SQL_WORD = re.compile(r"\b(SELECT|INSERT|REPLACE|UPDATE|DELETE|FROM|WHERE)\b")
-_TABLES_OF_FIXED_SIZE = re.compile(r"meta|sqlite_\w+|pragma_\w+|json_each|CONSTANT|\d+|SUBQUERY|\(.*")
+_TABLES_OF_FIXED_SIZE = re.compile(r"meta|sqlite_\w+|pragma_\w+|json_each|CONSTANT|\d+(-ROW)?|SUBQUERY|\(.*")
 
 
 @dataclass(frozen=True)
