@@ -75,6 +75,8 @@ def purge(lab: Lab) -> None:
         for folder in lab.base.parent.glob(f"{lab.base.name}*"):
             shutil.rmtree(folder)
     shutil.rmtree(lab.state / "connections", ignore_errors=True)
+    for probe in lab.state.glob("probe-????????"):  # of a preflight that was killed
+        shutil.rmtree(probe)
     for name in ("id_ed25519", "id_ed25519.pub", "ssh_config", "known_hosts", "dial.py", "hosts-wanted"):
         (lab.state / name).unlink(missing_ok=True)
     if lab.state.exists() and not any(lab.state.iterdir()):  # files that the lab has not created stay
