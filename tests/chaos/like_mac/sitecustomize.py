@@ -22,3 +22,6 @@ for module in (os, signal, time):
     for name in dir(module):
         if name.startswith(("sched_", "pidfd_", "memfd_", "eventfd", "pipe2", "fdatasync", "CLOCK_BOOTTIME")):
             delattr(module, name)
+
+if hasattr(os, "process_cpu_count"):  # on Linux, it calls sched_getaffinity
+    os.process_cpu_count = os.cpu_count
