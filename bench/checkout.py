@@ -7,10 +7,13 @@ settings, and passes no others.
 import json
 import os
 import subprocess
-from collections.abc import Callable, Mapping, Sequence
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, TypeVar
+from unittest import mock
 
 from chaos.cannot_run import CannotRun
 from tinysns.local.local_settings import Table
@@ -18,6 +21,8 @@ from tinysns.local.local_settings import Table
 ROOT = Path(__file__).resolve().parents[1]
 Known: TypeAlias = Mapping[str, Sequence[str]]
 """The settings in each class of tinysns/runtime/settings.py."""
+
+_Item = TypeVar("_Item")
 
 _ASK_KNOWN = """
 import json
@@ -48,7 +53,18 @@ class Checkout:
 
     @property
     def python(self) -> Path:
-        return self.root / ".venv/bin/python"
+        return Path(sys.executable) if self.root == ROOT else self.root / ".venv/bin/python"
+
+    @contextmanager
+    def library(self) -> Iterator[None]:
+        """Let helper processes that start in this block use the client library of this checkout.
+
+        They keep ours if it is older than 0.4.0, because the benchmarks cannot import such a library.
+        """
+        source = self.root / "src"
+        is_usable = (source / "tinysns/client/_links").is_dir()
+        with mock.patch.dict(os.environ, {"PYTHONPATH": str(source)} if is_usable else {}):
+            yield
 
     def adapt(self, kind: str, table: Table) -> Table:
         """Return those settings of a "master", "slave" or "router" that this checkout knows."""
@@ -96,6 +112,11 @@ def against(commit: str, on_progress: Callable[[str], None]) -> Checkout:
     if done.returncode:
         raise CannotRun(f"the settings of {full[:12]} cannot be read: {done.stderr.strip()[-300:]}")
     return Checkout("theirs", root, full, json.loads(done.stdout))
+
+
+def in_turns(items: Sequence[_Item], round_number: int) -> Sequence[_Item]:
+    """Return the order of a round. Every second one is reversed, so that no item gains from its place."""
+    return items[::-1] if round_number % 2 else items
 
 
 def _git(*arguments: str) -> str:

@@ -1,4 +1,4 @@
-"""The crowd of all benchmarks and its author, each in a helper process. Every client has connections of its own.
+"""The crowd of all benchmarks and its author, each in a helper process.
 
 The author's posts are numbered: "TAG 0", "TAG 1" and so on, with any text after the number. Every client must
 receive each of them once, in order. A subclass of `Crowd` only says how one client reads.
@@ -133,6 +133,18 @@ class LibraryCrowd(Crowd):
             self._clients.append(client)
             async for post in client.timeline(self._user_of(index), cursor):
                 self._receive(index, post.text)
+
+
+class SharedCrowd(LibraryCrowd):
+    """All timelines share one client, as in a web server."""
+
+    async def _open_all(self, cursor: int) -> None:
+        self._clients.append(await Client(self._routers, ca=self._ca, limits=self._LIMITS).connect())
+        await super()._open_all(cursor)
+
+    async def _read(self, index: int, cursor: int) -> None:
+        async for post in self._clients[0].timeline(self._user_of(index), cursor):
+            self._receive(index, post.text)
 
 
 class CourseCrowd(Crowd):

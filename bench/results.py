@@ -9,7 +9,7 @@ The file has an `Entry` under the name of each measure. The other keys are optio
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from statistics import median
 from typing import Any, Self
@@ -59,9 +59,24 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def entries(measures: Iterable[Measure]) -> dict[str, Entry]:
-    """Return an entry for each measure. Multiples are relative to the p50 of its baseline, if that was measured."""
-    found = {measure.name: measure for measure in measures}
+    """Return an entry for each name. Multiples are relative to the p50 of its baseline, if that was measured.
+
+    Measures of one name count as one, which has failed if any of them has.
+    """
+    found: dict[str, Measure] = {}
+    for measure in measures:
+        _join(found, measure)
     return {name: _entry(measure, found.get(measure.of)) for name, measure in found.items()}
+
+
+def _join(found: dict[str, Measure], new: Measure) -> None:
+    """Add a measure to those of earlier rounds."""
+    old = found.get(new.name)
+    if old is None or new.failed:
+        found[new.name] = new
+    elif not old.failed:
+        parts = {name: old.parts.get(name, []) + new.parts.get(name, []) for name in old.parts | new.parts}
+        found[new.name] = replace(old, values=old.values + new.values, parts=parts)
 
 
 def _entry(measure: Measure, baseline: Measure | None) -> Entry:
@@ -119,10 +134,8 @@ class Sink:
         self, name: str, unit: str, values: Sequence[float], *, of: str = "", parts: Mapping[str, float] | None = None
     ) -> None:
         """Add values to a measure, and report them. `parts`: the shares in this value, e.g. of each process."""
-        measure = self._measures.setdefault(name, Measure(name, unit, [], of))
-        measure.values.extend(values)
-        for part, value in (parts or {}).items():
-            measure.parts.setdefault(part, []).append(value)
+        shares = {part: [share] for part, share in (parts or {}).items()}
+        _join(self._measures, Measure(name, unit, [*values], of, shares))
         shown = ", ".join(map(number, values)) if len(values) <= _MAX_SHOWN else f"p50 {number(median(values))}"
         self.on_progress(f"{name}: {shown} {unit}")
 

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
+from bench.checkout import in_turns
 from bench.cluster.baselines import BASELINES
 from bench.cluster.busy import busy
 from bench.cluster.context import Bench, BenchContext
@@ -100,7 +101,7 @@ def run_rounds(sessions: Sequence[BenchContext], names: Sequence[str], folder: P
         baselines.on_progress(f"round {n + 1} of {effort.rounds}")
         for baseline in wanted:
             baseline(effort, baselines, folder)
-        for session in sessions if n % 2 == 0 else reversed(sessions):
+        for session in in_turns(sessions, n):
             _measure(session, benches)
     for session in sessions:
         _measure(session, [_ONCE[name] for name in names if name in _ONCE])

@@ -3,8 +3,8 @@
 import os
 import signal
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 
 from bench import accounting
@@ -12,7 +12,8 @@ from bench.clients import Author, CheapCrowd, Crowd
 from bench.cluster.context import unique_name
 from bench.crowd.baseline import CrowdBaseline
 from bench.crowd.cluster import CrowdCluster
-from bench.results import Measure
+from bench.crowd.rows import CLIENTS_CPU
+from bench.results import Measure, single
 from chaos.cannot_run import CannotRun
 from chaos.helpers import Helper
 from chaos.waiting import complete
@@ -36,13 +37,34 @@ class Audience:
         """Post, and return the time until the last client has the post. Raises CannotRun."""
         return self._post_and_wait(time.monotonic())
 
+    def deliver(self, seconds: float) -> list[float]:
+        """Post for so long, each time as soon as all clients have the post before. Return the seconds of each post."""
+        end, waits = time.monotonic() + seconds, list[float]()
+        while not waits or time.monotonic() < end:
+            waits.append(self.next_post_seconds())
+        return waits
+
+    def delivery_cpu_us(self, pids: Mapping[str, int], seconds: float) -> tuple[float, float]:
+        """Post for so long. Return what a delivery costs these processes together, and what it costs the clients."""
+        self.next_post_seconds()  # to warm up
+        with accounting.watching(pids) as servers, self._watching_clients() as clients:
+            deliveries = self.count * len(self.deliver(seconds))
+        return 1e6 * servers.cpu_seconds / deliveries, 1e6 * clients.cpu_seconds / deliveries
+
+    def without_fault(self, row: str) -> Measure:
+        """Measure like `after_fault`, but send no signal."""
+        self.next_post_seconds()
+        with self._watching_clients() as span:
+            seconds = self.next_post_seconds()
+        return single(row, seconds, "s", {CLIENTS_CPU: span.cpu_seconds})
+
     def after_fault(self, row: str, cluster: CrowdCluster, fault: signal.Signals, *, of_leader: bool = True) -> Measure:
         """Send a signal to the leader or a standby, and post. Return the time until the last client has the post."""
         self.next_post_seconds()
         leader = complete(cluster.local.leader())
         victim = cluster.local.master_pid(next(name for name in cluster.local.names if (name == leader) == of_leader))
         self._crowd.call(Crowd.take_counts)
-        with accounting.watching({"the crowd": self._crowd.process.pid}) as span:
+        with self._watching_clients() as span:
             began = time.monotonic()
             os.kill(victim, fault)
             try:
@@ -51,8 +73,11 @@ class Audience:
                 seconds, failed = [], str(e)
         if seconds:
             complete(cluster.local.leader())  # the return of the victim may cause incidents as well
-        parts = cluster.incidents(victim) | self._crowd.call(Crowd.take_counts) | {"clients' CPU s": span.cpu_seconds}
+        parts = cluster.incidents(victim) | self._crowd.call(Crowd.take_counts) | {CLIENTS_CPU: span.cpu_seconds}
         return Measure(row, "s", seconds, parts={name: [value] for name, value in parts.items()}, failed=failed)
+
+    def _watching_clients(self) -> AbstractContextManager[accounting.Span]:
+        return accounting.watching({"the crowd": self._crowd.process.pid})
 
     def _post_and_wait(self, began: float) -> float:
         self._number += 1

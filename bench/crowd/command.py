@@ -1,5 +1,6 @@
 """Runs the scenarios of the crowd, prints their table, and writes build/bench/crowd.json."""
 
+import itertools
 import shutil
 import sys
 import time
@@ -41,11 +42,14 @@ def _size_option(
 @click.option("--large", is_flag=True, help="Also run the scenario `large`. It needs 35 GB of disk space.")
 @click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the scenarios work.")
 @click.option("--prepare", is_flag=True, help="Only generate the graphs that these scenarios need.")
-@click.option("--against", metavar="COMMIT", help="Also measure the servers of this commit, with your clients.")
+@click.option("--against", metavar="COMMIT", help="Also measure this commit's servers, and its library from 0.4.0 on.")
+@click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Run each scenario this often.")
 @_size_option("crowd", "Use this many clients in each scenario with faults, and in `delivery`.", alias="readers")
 @_size_option("many-clients", "Use this many clients in `many`.", alias="many-readers")
 @_size_option(
-    "course-clients", "Use this many course clients in `course`, and timelines in `footprint`.", alias="course-readers"
+    "course-clients",
+    "Use this many course clients in `course`, and timelines in `footprint` and `shared`.",
+    alias="course-readers",
 )
 @_size_option("users", "Put this many users into the usual graph.", least=100)
 @_size_option("state-users", "Put this many users into the graph of `state`.", least=100)
@@ -66,6 +70,7 @@ def command(
     quick: bool,
     prepare: bool,
     against: str | None,
+    rounds: int,
     row_seconds: int,
     output: Path,
     **given: Any,
@@ -94,8 +99,8 @@ def command(
     columns: dict[str, list[Measure]] = {"ours": [], "theirs": []}
     began = time.monotonic()
     try:
-        for name in names:
-            for setup in setups:
+        for name, number in itertools.product(names, range(rounds)):
+            for setup in checkout.in_turns(setups, number):
                 for measure in _measures(name, setup, row_seconds):
                     label, shown = setup.checkout.label, detailed_cell(entries([measure])[measure.name])
                     click.echo(f"{time.monotonic() - began:4.0f} s  {label} {measure.name}: {shown}")

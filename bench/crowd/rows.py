@@ -5,10 +5,13 @@ from collections.abc import Mapping
 from bench.results import Entry, number
 from bench.tables import cell
 
+CLIENTS_CPU = "clients' CPU s"  # a part of each "next post"; all clients share one process
+
 # The label of a row, with fields of Sizes, and its result, with the `value` and the parts of its measure.
 # "Next post" is the time from the fault until the last client has the next post.
 ROWS = {
     "idle": ("Extra CPU time of all servers for {crowd} idle Python clients", "{value} % of a core"),
+    "no_fault": ("Next post at {crowd} Python clients, no fault", "{value} s"),
     "kill": ("Next post at {crowd} Python clients, leader killed", "{value} s"),
     "stop": ("Next post at {crowd} Python clients, leader hangs", "{value} s"),
     "standby": ("Next post at {crowd} Python clients, standby killed", "{value} s"),
@@ -21,6 +24,7 @@ ROWS = {
     "newest_20": ("CPU time for the newest 20 posts, following 20 users", "{value} ms; baseline: {baseline ms} ms"),
     "newest_2000": ("CPU time for the newest 20 posts, following 2,000 users", "{value} ms"),
     "delivery": ("CPU time for a delivery to one of {crowd} plain clients", "{µs} µs; baseline: {baseline µs} µs"),
+    "shared": ("Deliveries per CPU-second, with {course_clients} timelines on one Python client", "{value}"),
     "catch_up": ("Extra memory while {course_clients} timelines catch up", "{value} MiB"),
     "written": ("Bytes written to SQLite per 100-byte post, with 64 writers", "{value}"),
     "memory": ("Memory of a master with {state_users} users", "{value} MiB; without users: {empty MiB} MiB"),

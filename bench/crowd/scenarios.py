@@ -12,7 +12,7 @@ from pathlib import Path
 
 from bench import accounting
 from bench.checkout import Checkout
-from bench.clients import CheapCrowd, CourseCrowd, LibraryCrowd
+from bench.clients import CheapCrowd, CourseCrowd, LibraryCrowd, SharedCrowd
 from bench.crowd import audience, costs, footprint
 from bench.crowd.audience import Audience
 from bench.crowd.cluster import CrowdCluster
@@ -25,7 +25,6 @@ from tinysns.runtime.process import CannotStart
 
 _SETTLE_SECONDS = 2.0  # for work that a start or the opening of timelines has left
 _WITHOUT_ROUTER_SECONDS = 5.0  # most of a crowd has not found another router after this time
-_POSTS_PER_REPEAT = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +40,7 @@ class Setup:
     def running(self, users: int, hosts: int = 4) -> Iterator[CrowdCluster]:
         backup = self.graphs[users] if users else None
         cluster = CrowdCluster(self.checkout, self.folder / f"{users}-on-{hosts}", hosts, backup)
-        with cluster.running():
+        with cluster.running(), self.checkout.library():
             yield cluster
 
     @contextmanager
@@ -67,6 +66,7 @@ def _kill(setup: Setup) -> Iterator[Measure]:
         with setup.library_clients(cluster) as crowd:
             details = {"without clients": alone, "first opening s": crowd.opening_seconds}
             yield single("idle", idle_percent() - alone, "% of a core", details)
+            yield crowd.without_fault("no_fault")
             yield crowd.after_fault("kill", cluster, signal.SIGKILL)
 
 
@@ -120,19 +120,19 @@ def _newest(setup: Setup) -> Iterator[Measure]:
 
 
 def _delivery(setup: Setup) -> Iterator[Measure]:
-    def cpu_us(crowd: Audience, pids: Mapping[str, int]) -> float:
-        crowd.next_post_seconds()  # to warm up
-        posts = _POSTS_PER_REPEAT * setup.sizes.repeats
-        with accounting.watching(pids) as span:
-            for _ in range(posts):
-                crowd.next_post_seconds()
-        return 1e6 * span.cpu_seconds / posts / crowd.count
-
     with audience.of_baseline(setup.sizes.crowd, setup.sizes.wait_seconds) as (crowd, pid):
-        baseline = cpu_us(crowd, {"the baseline server": pid})
+        baseline, _ = crowd.delivery_cpu_us({"the baseline server": pid}, setup.sizes.call_seconds)
     with setup.running(setup.sizes.users) as cluster, setup.cheap_clients(cluster, setup.sizes.crowd) as crowd:
-        ours = cpu_us(crowd, cluster.master_pids())
+        ours, _ = crowd.delivery_cpu_us(cluster.master_pids(), setup.sizes.call_seconds)
         yield single("delivery", ours / baseline, "x", {"µs": ours, "baseline µs": baseline})
+
+
+def _shared(setup: Setup) -> Iterator[Measure]:
+    with setup.running(setup.sizes.users) as cluster:
+        create = partial(SharedCrowd, cluster.local.client_routers, cluster.local.ca)
+        with audience.of_cluster(cluster, create, setup.sizes.course_clients, setup.sizes.wait_seconds) as crowd:
+            masters_us, client_us = crowd.delivery_cpu_us(cluster.master_pids(), setup.sizes.call_seconds)
+            yield single("shared", 1e6 / masters_us, "", {"masters µs": masters_us, "client µs": client_us})
 
 
 def _state(setup: Setup) -> Iterator[Measure]:
@@ -181,7 +181,7 @@ class Scenario:
 
 
 SCENARIOS = {
-    "kill": Scenario(_kill, ("idle", "kill")),
+    "kill": Scenario(_kill, ("idle", "no_fault", "kill")),
     "stop": Scenario(_stop, ("stop",)),
     "standby": Scenario(_standby, ("standby",)),
     "no_router": Scenario(_no_router, ("no_router",)),
@@ -189,6 +189,7 @@ SCENARIOS = {
     "course": Scenario(_course, ("course",)),
     "newest": Scenario(_newest, ("newest_20", "newest_2000")),
     "delivery": Scenario(_delivery, ("delivery",)),
+    "shared": Scenario(_shared, ("shared",)),
     "footprint": Scenario(_footprint, ("catch_up", "written")),
     "state": Scenario(_state, ("memory", "start"), lambda sizes: (sizes.state_users,)),
     "large": Scenario(

@@ -15,16 +15,17 @@ _Columns: TypeAlias = dict[str, dict[str, Entry]]  # by the title of the system,
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The sizes of a run. With these, all systems together take less than seven minutes on two quiet cores."""
+    """The sizes of a run. With these, all systems together take less than ten minutes on two quiet cores."""
 
     writers: int = 64
     subscribers: int = 500
     every_seconds: float = 0.005  # between two posts of a single writer
-    samples: int = 3
-    sample_seconds: float = 1.0
+    samples: int = 3  # the rounds of a workload that measures a rate
+    rounds: int = 1  # of the other workloads
+    sample_seconds: float = 3.0
     idle_seconds: float = 10.0
     single_seconds: float = 2.0
-    silent_seconds: float = 35.0  # covers the longest interval between heartbeats to a subscriber
+    silent_seconds: float = 35.0  # covers the longest interval between heartbeats to a subscriber; in one round only
     faults: int = 10  # of each kind, at most
     faults_seconds: float = 10.0  # after this time, no further fault of a kind begins
 
@@ -35,6 +36,7 @@ QUICK = Plan(4, 6, samples=1, sample_seconds=0.2, idle_seconds=0.2, single_secon
 TITLES = {
     "tiny": "Tiny SNS",
     "tiny-tuned": "Tiny SNS, tuned",
+    "theirs": "Tiny SNS, other commit",
     "etcd": "etcd",
     "etcd-tuned": "etcd, tuned",
     "nats": "NATS JetStream",
@@ -46,6 +48,7 @@ _ROWS = {
     "stop_ms": "writer's longest wait, leader hangs, ms",
     "course_stop_ms": "course client's longest wait, leader hangs, ms",
     "posts_per_second": "{writers} unbatched writers, posts/s",
+    "percent_of_etcd": "{writers} unbatched writers, % of etcd's rate in the same round",
     "silent_percent": "{subscribers} silent subscribers, CPU, % of a core",
     "deliveries_per_cpu_second": "{subscribers} subscribers, deliveries per CPU-second",
     "idle_percent": "no clients, CPU, % of a core",
@@ -107,7 +110,7 @@ def conditions(plan: Plan, cores: int) -> list[str]:
         "acknowledged. That writer has one post in flight. After a SIGSTOP, further long waits are added until all "
         "nodes are healthy again. A sample is one fault. "
         f"In the rows with one writer, it posts every {1000 * plan.every_seconds:g} ms to one subscriber. "
-        f"The samples of a rate are successive spans of about {plan.sample_seconds:g} s on one cluster.",
+        f"Each sample of a rate takes about {plan.sample_seconds:g} s on a new cluster, and the systems take turns.",
         f"During faults, the writers of etcd and NATS retry on all nodes at once after about {1000 * TRY_SECONDS:g} "
         "ms, over open connections. A transaction or a message id prevents duplicates. A killed node starts again "
         "when writes continue. Tuned systems run only the workloads that their timers affect.",

@@ -11,6 +11,7 @@ from pathlib import Path
 from grpc.aio import StreamStreamCall
 
 import tinysns
+from bench import checkout
 from bench.clients import LibraryCrowd, number_of
 from bench.peers import system
 from bench.peers.system import NODES, Cluster, Writer
@@ -27,7 +28,15 @@ _TUNED_SUSPECT_MS = 40
 
 
 class TinySns(Cluster):
+    """`other`: the checkout to measure instead of this one."""
+
+    def __init__(self, folder: Path, tuned: bool, other: checkout.Checkout | None = None) -> None:
+        super().__init__(folder, tuned)
+        self._other = other
+
     def conditions(self) -> str:
+        if self._other:
+            return f"Commit {self._other.commit[:12]}. Otherwise like Tiny SNS."
         if self.tuned:
             return f"With `master_suspect_ms: {_TUNED_SUSPECT_MS}`. Otherwise like Tiny SNS."
         return (
@@ -42,7 +51,9 @@ class TinySns(Cluster):
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
         settings = {"master": {"consensus": {"suspect_ms": _TUNED_SUSPECT_MS}}} if self.tuned else None
-        with LocalCluster(self.folder, hosts=len(NODES), settings=settings) as self._local:
+        found = self._other or checkout.Checkout("ours", checkout.ROOT, commit="")
+        self._local = LocalCluster(self.folder, len(NODES), settings=settings, python=found.python, adapt=found.adapt)
+        with self._local, found.library():
             self._local.start()
             complete(self._local.ready())
             yield

@@ -28,6 +28,7 @@ from chaos.waiting import complete
 
 _AUTHOR, _COURSE_AUTHOR = "author", "student"
 _WARM_POSTS = 40  # of each author, before anything is measured
+_WARM_DELIVERIES = 10  # to each subscriber
 _DELIVERY_SECONDS = 0.1  # between two posts to all subscribers
 _FAULT_SECONDS = 0.5  # a fault lasts at least so long
 _JITTER_SECONDS = 0.2  # so that faults do not synchronise with timers of the servers
@@ -61,23 +62,19 @@ def single(cluster: Cluster, plan: Plan) -> Samples:
 
 def writers(cluster: Cluster, plan: Plan) -> Samples:
     """Many authors post as fast as they can, each one post at a time. They have no subscribers."""
-
-    def client_seconds(span: Span) -> float:
-        return span.used["client"].cpu_ns / 1e9
-
     authors = [f"{_AUTHOR}{n}" for n in range(plan.writers)]
     leader = _prepare(cluster, authors, 0)
     with _connected(cluster.writer(faults=False), authors, leader) as writing:
         writing.call(Writers.start, 0.0)
         writing.call(Writers.wait_for_posts, _WARM_POSTS)
         pids = cluster.pids() | {"client": writing.process.pid}
-        spans = [_while_posting(writing, pids, plan.sample_seconds) for _ in range(plan.samples)]
+        span = _while_posting(writing, pids, plan.sample_seconds)
         acknowledged_ns = [at_ns for posted in writing.call(Writers.stop) for at_ns in posted.acknowledged_ns]
-    counts = [(span, sum(at_ns in span for at_ns in acknowledged_ns)) for span in spans]
+    posts, client_seconds = sum(at_ns in span for at_ns in acknowledged_ns), span.used["client"].cpu_ns / 1e9
     return {
-        "posts_per_second": [posts / span.seconds for span, posts in counts],
-        "writers_cpu_ms": [1000 * (span.cpu_seconds - client_seconds(span)) / posts for span, posts in counts],
-        "writers_client_percent": [100 * client_seconds(span) / span.seconds for span in spans],
+        "posts_per_second": [posts / span.seconds],
+        "writers_cpu_ms": [1000 * (span.cpu_seconds - client_seconds) / posts],
+        "writers_client_percent": [100 * client_seconds / span.seconds],
     }
 
 
@@ -104,14 +101,11 @@ def subscribers(cluster: Cluster, plan: Plan) -> Samples:
         posts, pids = max(1, round(plan.sample_seconds / _DELIVERY_SECONDS)), cluster.pids()
         deliver(0, 1)
         time.sleep(cluster.connecting_seconds(plan.subscribers))
-        deliver(1, posts - 1)  # warms up
-        spans = [deliver((1 + n) * posts, posts) for n in range(plan.samples)]
-        silent = watch(pids, plan.silent_seconds)
-        deliver((1 + plan.samples) * posts, 1)  # proves that all were still subscribed
-    return {
-        "deliveries_per_cpu_second": [posts * plan.subscribers / span.cpu_seconds for span in spans],
-        "silent_percent": [silent.cpu_percent],
-    }
+        deliver(1, _WARM_DELIVERIES - 1)
+        span = deliver(_WARM_DELIVERIES, posts)
+        silent = [watch(pids, plan.silent_seconds).cpu_percent] if plan.silent_seconds else []
+        deliver(_WARM_DELIVERIES + posts, 1)  # proves that all were still subscribed
+    return {"deliveries_per_cpu_second": [posts * plan.subscribers / span.cpu_seconds], "silent_percent": silent}
 
 
 def kill(cluster: Cluster, plan: Plan) -> Samples:
@@ -138,6 +132,7 @@ def stop(cluster: Cluster, plan: Plan) -> Samples:
 WORKLOADS: Mapping[str, Callable[[Cluster, Plan], Samples]] = {
     workload.__name__: workload for workload in (kill, stop, single, writers, subscribers)
 }
+RATES = ("writers", "subscribers")  # a rate varies more between two starts than within one
 
 
 def damage(acknowledged: int, stored: Counter[int]) -> tuple[int, int]:

@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from bench.peers.command import measures_of
+from bench.peers.command import SYSTEMS, measures_of, turns
 from bench.peers.table import Plan, comparison
 from bench.peers.workloads import damage
 from bench.results import Results, entries
@@ -37,6 +37,19 @@ def test_the_table_shows_one_sample_as_one_number_and_omits_empty_rows() -> None
         "| no clients, CPU, % of a core | 4.2 | – |",
         "| all faults, posts lost/duplicated/acknowledged | 0/2/1,200 | – |",
     ]
+
+
+def test_a_rate_comes_from_three_starts_in_turns() -> None:
+    found = turns(["kill", "writers"], {name: SYSTEMS[name] for name in ("tiny", "etcd")}, Plan())
+    assert [f"{workload} {name}" for workload, _, name in found] == [
+        *("kill tiny", "kill etcd"),
+        *("writers tiny", "writers etcd", "writers etcd", "writers tiny", "writers tiny", "writers etcd"),
+    ]
+
+
+def test_a_rate_is_compared_with_that_of_etcd_in_the_same_round() -> None:
+    samples = {"tiny": {"posts_per_second": [20, 30, 80]}, "etcd": {"posts_per_second": [10, 30, 40]}}
+    assert entries(measures_of(samples))["tiny/percent_of_etcd"].p50 == 200
 
 
 def test_a_duplicated_post_does_not_hide_a_lost_one() -> None:

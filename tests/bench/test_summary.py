@@ -77,6 +77,10 @@ def test_a_sink_joins_rounds_and_takes_the_median_of_parts() -> None:
     assert entries([measure])["cpu"].parts == {"leader": 2.0, "router": 1.0}
 
 
+def test_a_later_round_does_not_hide_a_failed_one() -> None:
+    assert entries([GAP, Measure("gap", "", [], failed="late"), GAP])["gap"].failed == "late"
+
+
 def test_the_printed_lines_show_multiples_and_parts() -> None:
     cpu = Measure("cpu", "ms", [3.0], parts={"leader": [2.0]})
     _, _, first, second, third = overview(Results(entries([BASELINE, GAP, cpu]))).splitlines()
