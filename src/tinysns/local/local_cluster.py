@@ -16,6 +16,7 @@ import signal
 import subprocess
 import sys
 import time
+import tomllib
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -29,7 +30,7 @@ from tinysns.client import Client, Limits
 from tinysns.local import keeper
 from tinysns.local.cuts import Cuts
 from tinysns.local.local_settings import LocalHost, Table, certificate, relay_routes, settings_files, to_toml
-from tinysns.local.ports import free_ports
+from tinysns.local.ports import free_ports, prefer_block_of
 from tinysns.local.published import on_all_addresses, with_fixed_ports
 from tinysns.rpc import calls
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, opener, opener_for_clients
@@ -107,6 +108,7 @@ class LocalCluster:
         self._environment = kept | {keeper.VARIABLE: str(self.folder)}
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
         self._keeper: subprocess.Popen[bytes] | None = None
+        _prefer_earlier_ports(self.folder)
         self.hosts = {f"h{n}": _host(n, n <= hosts, metrics) for n in range(1, hosts + readers + 1)}
         if first_ports:
             router, master = (f"127.0.0.1:{port}" for port in first_ports)
@@ -382,6 +384,13 @@ def _last_line(text: str) -> str:
 def _programs(host: str) -> tuple[str, ...]:
     """The processes that systemd would start on this host."""
     return ("router", host) if host == "h1" else (host,)
+
+
+def _prefer_earlier_ports(folder: Path) -> None:
+    """Let the clients of an earlier run in this folder find the cluster again."""
+    with suppress(OSError, ValueError, LookupError):  # no earlier run, or it has not finished the file
+        router = tomllib.loads((folder / "h1/client.toml").read_text())["routers"][0]
+        prefer_block_of(int(router.rpartition(":")[2]))
 
 
 def _host(n: int, votes: bool, metrics: bool) -> LocalHost:

@@ -12,6 +12,7 @@ from tinysns.runtime.process import CannotStart
 # The kernel gives higher ones to sockets that connect or bind to port 0. One of those could take a dead server's port.
 _FIRST, _LAST = 15_000, 32_000
 _BLOCK = 1_000  # ports of each process that asks
+_first_ports = [*range(_FIRST, _LAST, _BLOCK)]  # of the blocks, in the order in which this process tries them
 
 
 def free_ports(count: int) -> list[int]:
@@ -31,6 +32,11 @@ def free_ports(count: int) -> list[int]:
     )
 
 
+def prefer_block_of(port: int) -> None:
+    """Take the block with this port, if it is free and this process has none yet."""
+    _first_ports.sort(key=lambda first: port not in range(first, first + _BLOCK))
+
+
 def skip_some_ports() -> None:
     """Continue at a random port of the block, so that clients of an earlier cluster rarely reach the next one."""
     ports = _block()[1]
@@ -41,7 +47,7 @@ def skip_some_ports() -> None:
 @functools.cache
 def _block() -> tuple[socket.socket, Iterator[int]]:
     """Cycle through the port block of this process. The socket holds its first port, to mark the block as taken."""
-    for first in range(_FIRST, _LAST, _BLOCK):
+    for first in _first_ports:
         with contextlib.suppress(OSError):
             return _bound(first), itertools.cycle(range(first + 1, first + _BLOCK))
     raise CannotStart(
