@@ -2,21 +2,28 @@
 
 The site stores nothing. A cookie holds the visitor's name and token, and the service checks the token in each call.
 So any worker process can answer any request.
+
+The service cannot recover a token. So a browser gets its token before the sign-up, and no sign-up replaces it.
 """
 
 import json
+import re
 import secrets
+import threading
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from http import HTTPStatus
+from typing import NoReturn
 
 from flask import Flask, Response, abort, redirect, render_template, request, stream_with_context, url_for
 from flask.typing import ResponseReturnValue
 
-from tinysns.client import BlockingClient, BlockingUser, Reason, Refusal, SnsError
+from tinysns.client import BlockingClient, BlockingUser, Reason, Refusal, SnsError, Wait
 
 KEEP_ALIVE_SECONDS = 2.0  # a server notices a closed tab only when it writes to it
 COOKIE, COOKIE_SECONDS = "account", 365 * 24 * 3600
+TOKEN = re.compile(r"[A-Za-z0-9_-]{1,100}")
+NO_ACCESS = (Reason.UNKNOWN_USER, Reason.DENIED, Reason.INVALID)
 STATUSES = {
     Reason.INVALID: HTTPStatus.BAD_REQUEST,
     Reason.INVALID_TARGET: HTTPStatus.BAD_REQUEST,
@@ -28,7 +35,18 @@ STATUSES = {
 
 app = Flask(__name__)
 app.config["MAX_CONTENT_LENGTH"] = 256 * 1024
-client = BlockingClient()  # it finds the playground, or uses SNS_ROUTERS and SNS_CA. All threads share it
+outage = threading.Event()
+
+
+def on_wait(wait: Wait) -> None:
+    if wait.over:
+        outage.clear()
+    else:
+        outage.set()
+        app.logger.warning("%s waits for the service (%s); see `sns status`", wait.what, wait.reason or "no answer")
+
+
+client = BlockingClient(on_wait=on_wait)  # it finds the playground, or uses SNS_ROUTERS and SNS_CA. Threads share it
 
 
 @app.before_request
@@ -43,18 +61,51 @@ def my_name() -> str:
     return request.cookies.get(COOKIE, "").partition(":")[0]
 
 
+def my_token() -> str:
+    """Return the token of this browser; empty at its first visit."""
+    token = request.cookies.get(COOKIE, "").partition(":")[2]
+    return token if TOKEN.fullmatch(token) else ""
+
+
 def me() -> BlockingUser:
     """Return the visitor. Send one without an account to the sign-up."""
-    name, _, token = request.cookies.get(COOKIE, "").partition(":")
+    if not (my_name() and my_token()):
+        abort(redirect(url_for("sign_up_form")))
+    return client.user(my_name(), token=my_token())
+
+
+def has_access(name: str, token: str) -> bool:
+    """Ask the service. An outage raises SnsError, because the account may exist."""
     try:
-        if name and token:
-            return client.user(name, token=token)
-    except ValueError:  # no token has such characters
-        pass
-    abort(redirect(url_for("sign_up_form")))
+        client.user(name, token=token).timeline_page(limit=1)
+    except SnsError as e:
+        if e.reason not in NO_ACCESS:
+            raise
+        return False
+    return True
 
 
-app.jinja_env.globals.update(my_name=my_name, random_text=secrets.token_urlsafe)
+def is_account(name: str, token: str) -> bool:
+    """Return whether the name is registered with this token. Other names need no token."""
+    return bool(name and TOKEN.fullmatch(token)) and has_access(name, token) and not has_access(name, "")
+
+
+def refuse_second_account(name: str) -> None:
+    if name != my_name() and is_account(my_name(), my_token()):
+        refuse(f"You are signed in as {my_name()}. For another account, use a private window.", HTTPStatus.CONFLICT)
+
+
+def refuse(sentence: str, status: HTTPStatus) -> NoReturn:
+    abort(Response(render_template("error.html", error=sentence), status))
+
+
+def with_cookie(page: ResponseReturnValue, name: str, token: str) -> Response:
+    response = app.make_response(page)
+    response.set_cookie(COOKIE, f"{name}:{token}", COOKIE_SECONDS, httponly=True, samesite="Lax")
+    return response
+
+
+app.jinja_env.globals.update(my_name=my_name, my_token=my_token, random_text=secrets.token_urlsafe)
 
 
 @app.template_filter()
@@ -64,32 +115,50 @@ def time_of(unix_ns: int) -> str:
 
 @app.errorhandler(SnsError)
 def show_error(error: SnsError) -> ResponseReturnValue:
-    return render_template("error.html", error=error), STATUSES.get(error.reason, HTTPStatus.SERVICE_UNAVAILABLE)
+    status = STATUSES.get(error.reason, HTTPStatus.SERVICE_UNAVAILABLE)
+    is_unanswered = error.reason in (Reason.UNAVAILABLE, Reason.UNKNOWN_OUTCOME)  # an earlier call may have worked
+    return render_template("error.html", error=error, is_unanswered=is_unanswered), status
 
 
 @app.get("/sign-up")
 def sign_up_form() -> ResponseReturnValue:
-    return render_template("sign_up.html")
+    if is_account(my_name(), my_token()):
+        return redirect(url_for("home"))
+    page = render_template("sign_up.html")
+    return page if my_token() else with_cookie(page, "", secrets.token_urlsafe(32))
 
 
 @app.post("/sign-up")
 def sign_up() -> ResponseReturnValue:
-    """The form brings the token, so a visitor who sends it again after a timeout still gets the name."""
-    name, token = request.form["name"], request.form["token"]
-    try:
+    """A visitor whose answer was lost signs up again, with the same token, and still gets the name."""
+    name = request.form["name"]
+    token = my_token() or request.form.get("token", "")  # a program without cookies sends its own
+    if not TOKEN.fullmatch(token):
+        refuse("This browser sent no token. Allow cookies, and start again at Home.", HTTPStatus.BAD_REQUEST)
+    refuse_second_account(name)
+    if not is_account(name, token):
         client.user(name).register(token, new=True)
-    except ValueError:
-        abort(HTTPStatus.BAD_REQUEST)
-    response = redirect(url_for("home"), HTTPStatus.SEE_OTHER)
-    response.set_cookie(COOKIE, f"{name}:{token}", COOKIE_SECONDS, httponly=True, samesite="Lax")
-    return response
+    return with_cookie(redirect(url_for("home"), HTTPStatus.SEE_OTHER), name, token)
+
+
+@app.post("/sign-in")
+def sign_in() -> ResponseReturnValue:
+    name = request.form["name"]
+    token = request.form["token"].strip()
+    refuse_second_account(name)
+    if not is_account(name, token):
+        refuse(f"No account has the name {name} and this token. Check both.", HTTPStatus.FORBIDDEN)
+    return with_cookie(redirect(url_for("home"), HTTPStatus.SEE_OTHER), name, token)
 
 
 @app.get("/")
 def home() -> ResponseReturnValue:
     cursor = request.args.get("before", 0, type=int)
+    if not is_account(my_name(), my_token()):  # also in a new playground
+        return redirect(url_for("sign_up_form"))
     page = me().timeline_page(cursor)
-    return render_template("home.html", page=page, is_live=not cursor, people=client.users_page(limit=50))
+    html = render_template("home.html", page=page, is_live=not cursor, people=client.users_page(limit=50))
+    return with_cookie(html, my_name(), my_token())  # for another year
 
 
 @app.get("/events")
@@ -102,8 +171,8 @@ def events() -> ResponseReturnValue:
         with timeline:
             yield "retry: 1000\n\n"
             while True:
+                yield f"event: state\ndata: {'waiting for the service' if outage.is_set() else 'live'}\n\n"
                 if (post := timeline.get(KEEP_ALIVE_SECONDS)) is None:
-                    yield ": still here\n\n"
                     continue
                 html = "" if post.deleted else render_template("post.html", post=post)
                 data = json.dumps({"id": f"post-{post.position}", "html": html})
@@ -133,7 +202,12 @@ def one_post(name: str, position: int) -> ResponseReturnValue:
 @app.post("/post")
 def post() -> ResponseReturnValue:
     """The form brings the key, so a post that is sent twice is stored once."""
-    me().post(request.form["text"], key=request.form["key"])
+    user = me()
+    text = request.form["text"]
+    key = request.form["key"]
+    position = user.post(text, key=key)
+    while user.get_post(position) is None:  # the visitor has deleted it, and has gone back to the same form
+        position = user.post(text, key=f"{key} after {position}")
     return redirect(url_for("profile", name=my_name()), HTTPStatus.SEE_OTHER)
 
 

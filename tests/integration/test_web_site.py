@@ -2,6 +2,8 @@
 
 import asyncio
 import os
+import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -14,8 +16,10 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
+from flask.testing import FlaskClient
 
 from tests.play.visitor import Visitor
+from tinysns.client import BlockingClient
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.local.ports import free_ports
 
@@ -86,6 +90,27 @@ def browsers(site: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[tu
         bob.click("main button")
         bob.see("#counts", "1 follower ")
         yield ann, bob
+
+
+@pytest.fixture
+def new_browser(cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[], FlaskClient]]:
+    """Makes visitors with cookies, for a site in this process."""
+    monkeypatch.setenv("SNS_ROUTERS", ",".join(cluster.client_routers))
+    monkeypatch.setenv("SNS_CA", str(cluster.ca))
+    module = runpy.run_path(str(SITE / "app.py"))
+    yield module["app"].test_client
+    module["client"].close()
+
+
+def sign_up_form(browser: FlaskClient, name: str) -> dict[str, str]:
+    page = browser.get("/", follow_redirects=True).text
+    assert "<h1>Sign up" in page
+    return dict(re.findall(r'name="(\w+)" type="hidden" value="(.*?)"', page), name=name)
+
+
+def is_at_home(browser: FlaskClient, name: str) -> bool:
+    page = browser.get("/")
+    return page.status_code == 200 and f"@{name}<" in page.text.partition("</nav>")[0]
 
 
 def send(visitor: Visitor, text: str) -> None:
@@ -166,6 +191,79 @@ def test_errors_have_their_status_and_a_form_can_be_sent_twice(cluster: LocalClu
 
     ((text, position),) = asyncio.run(posts())
     assert (text, status_of(f"{site}/@cem/{position}")) == ("once", 200)
+
+
+def test_a_second_tab_cannot_replace_the_account(new_browser: Callable[[], FlaskClient]) -> None:
+    browser = new_browser()
+    forms = [sign_up_form(browser, name) for name in ("cora", "dora")]
+    assert [browser.post("/sign-up", data=form).status_code for form in forms] == [303, 409]
+    assert browser.post("/sign-in", data={"name": "dora", "token": "other"}).status_code == 409
+    assert "/sign-up" not in browser.get("/@nobody").text
+    assert is_at_home(browser, "cora")
+
+
+def test_sign_ups_whose_answers_are_lost_keep_their_names(new_browser: Callable[[], FlaskClient]) -> None:
+    browser = new_browser()
+    for name in ("eve", "fay", "eve", "fay"):
+        form = sign_up_form(browser, name)
+        before = browser.get_cookie("account")
+        browser.post("/sign-up", data=form)
+        assert is_at_home(browser, name)
+        browser.set_cookie("account", before.value if before else "")
+
+
+def test_a_browser_without_cookies_takes_no_name(new_browser: Callable[[], FlaskClient]) -> None:
+    assert new_browser().post("/sign-up", data=sign_up_form(new_browser(), "gus")).status_code == 400
+    assert new_browser().get("/@gus").status_code == 404
+
+
+def test_a_sign_up_in_a_new_cluster_keeps_the_token_for_the_old_one(new_browser: Callable[[], FlaskClient]) -> None:
+    browser = new_browser()
+    browser.set_cookie("account", "elsewhere:secret")
+    browser.post("/sign-up", data=sign_up_form(browser, "hal"))
+    assert browser.get_cookie("account").value == "hal:secret"
+
+
+def test_a_visit_renews_the_cookie_and_the_saved_token_replaces_it(
+    cluster: LocalCluster, new_browser: Callable[[], FlaskClient]
+) -> None:
+    with BlockingClient(cluster.routers) as client:
+        client.login("unregistered")
+    browser = new_browser()
+    browser.post("/sign-up", data=sign_up_form(browser, "ida"))
+    home = browser.get("/")
+    assert "Max-Age" in home.headers["Set-Cookie"]
+    (token,) = re.findall('id="token">(.*?)<', home.text)
+    browser.delete_cookie("account")
+    for name, wrong in (("ida", "wrong"), ("ida", "\u00e9"), ("ida", ""), ("unregistered", token), ("<b>", token)):
+        assert browser.post("/sign-in", data={"name": name, "token": wrong}).status_code == 403
+    browser.post("/sign-in", data={"name": "ida", "token": token})
+    assert is_at_home(browser, "ida")
+
+
+def test_the_form_of_a_deleted_post_stores_it_again(new_browser: Callable[[], FlaskClient]) -> None:
+    browser = new_browser()
+    browser.post("/sign-up", data=sign_up_form(browser, "jo"))
+    for _ in range(3):
+        for _ in range(2):
+            page = browser.post("/post", data={"text": "again", "key": "k"}, follow_redirects=True).text
+        (deletion,) = re.findall(r"/delete/\d+", page)
+        browser.post(deletion)
+    assert '<p dir="auto">again' in page
+
+
+def test_the_home_page_is_not_live_without_a_quorum(
+    cluster: LocalCluster, site: str, browsers: tuple[Visitor, Visitor]
+) -> None:
+    bob = browsers[1]
+    go_home(bob, site)
+    try:
+        for name in cluster.names[1:]:
+            cluster.kill_host(name)
+        bob.see("#state", "waiting")
+    finally:
+        cluster.start()
+    bob.see("#state", "live")
 
 
 def test_a_wrong_setting_is_the_last_line_of_a_failed_start(tmp_path: Path) -> None:

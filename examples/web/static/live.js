@@ -5,8 +5,9 @@ const state = document.getElementById("state");
 let events;
 
 function listen() {
+  state.textContent = "connecting…";
   events = new EventSource(address);
-  events.onopen = () => { state.textContent = "live"; };
+  events.addEventListener("state", ({data}) => { if (state.textContent !== data) state.textContent = data; });
   events.onmessage = ({data, lastEventId}) => {
     const {id, html} = JSON.parse(data);
     if (html) posts.insertAdjacentHTML("afterbegin", html);
