@@ -115,6 +115,10 @@ class LocalSubmitter:
             self._barriers.append((self._log.last_index, barrier))
             await barrier
 
+    @property
+    def is_state_free(self) -> bool:
+        return not self.applying.locked()
+
     def add_listener(self, listener: Listener) -> None:
         self._listeners.append(listener)
 

@@ -48,6 +48,8 @@ T = TypeVar("T")
 class NoWait:
     """Replaces consensus: the database is always up to date, so no query waits."""
 
+    is_state_free = True
+
     async def read_barrier(self) -> None:
         return
 

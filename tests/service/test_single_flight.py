@@ -10,7 +10,7 @@ from google.protobuf.message import Message
 from tests.service.support import Member
 from tests.waiting import until
 from tinysns.runtime.single_flight import SingleFlight
-from tinysns.service import course_backend, queries, v1
+from tinysns.service import course_backend, queries, query_runner, v1
 from tinysns.service.queries import in_pieces
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2 as v1_pb2
@@ -50,6 +50,14 @@ async def test_a_failure_reaches_all_callers_and_later_ones_are_served() -> None
     assert await shared.get() == "made"
 
 
+@pytest.fixture
+def long_queries(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let a few users count as a large list."""
+    for name, value in {"_UNCHECKED_SECONDS": 0, "MAX_SECONDS": 0, "_CHECK_EVERY_STEPS": 1}.items():
+        monkeypatch.setattr(query_runner, name, value)
+
+
+@pytest.mark.usefixtures("long_queries")
 async def test_many_concurrent_lists_cost_two_reads(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     read, users = list[int](), Lookups.users
 
@@ -64,6 +72,7 @@ async def test_many_concurrent_lists_cost_two_reads(master: Member, monkeypatch:
     assert len(read) < 40
 
 
+@pytest.mark.usefixtures("long_queries")
 async def test_large_lists_are_encoded_in_pieces_and_off_the_event_loop(
     master: Member, monkeypatch: pytest.MonkeyPatch
 ) -> None:

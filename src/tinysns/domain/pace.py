@@ -18,6 +18,10 @@ MASTER_HEARTBEAT_SECONDS = 0.2
 ROUTER_HEARTBEAT_SECONDS = 3.0
 """the shortest interval. A router that hangs only delays changes of the route"""
 
+FAILOVER_SECONDS = 0.25
+"""The pause after the end of a master. Work that no client waits for leaves the processors to the failover: the
+restart, spare links, reports to routers, new routes, and the log of the election. Two slow cores need half of it."""
+
 FEW_CLIENTS = 10
 """More clients or timelines are a crowd, which spreads over the masters (router/policy.py)."""
 MAX_CROWD_SECONDS = 30.0

@@ -86,7 +86,7 @@ class Applier:
             self._commit_timer.cancel()
             self._commit_timer = None
         apply = functools.partial(self._state.apply, batch.entries, batch.index, commit=commit)
-        if size_bytes <= ON_LOOP_BYTES and self._may_write_on_loop:
+        if size_bytes <= ON_LOOP_BYTES and self.may_write_on_loop:
             with contextlib.suppress(StateLocked):
                 return self._note_applied(apply(), batch.index)
         self._idle.clear()
@@ -117,7 +117,7 @@ class Applier:
         await asyncio.to_thread(self._thread.shutdown, cancel_futures=True)
 
     @property
-    def _may_write_on_loop(self) -> bool:
+    def may_write_on_loop(self) -> bool:
         return self.disk_is_good and not self._checkpointing and not self._closed and self._idle.is_set()
 
     def _note_applied(self, effects: Sequence[Effect], index: int) -> None:
@@ -128,7 +128,7 @@ class Applier:
 
     def _commit(self) -> None:
         self._commit_timer, self._open_bytes = None, 0
-        if self._may_write_on_loop:
+        if self.may_write_on_loop:
             self._commit_here()
         elif not self._closed:
             self._thread.submit(self._commit_here)

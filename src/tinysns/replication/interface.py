@@ -69,5 +69,9 @@ class Submitter(Protocol):
         """The log index up to which listeners have received all effects."""
 
     @property
+    def is_state_free(self) -> bool:
+        """Whether the event loop can use the state, and need not wait for another thread or for a bad disk."""
+
+    @property
     def level(self) -> int:
         """The level of the cluster, as far as this master has applied the log."""

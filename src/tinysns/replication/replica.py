@@ -20,6 +20,7 @@ from dataclasses import dataclass
 
 import raftnode
 
+from tinysns.domain import pace
 from tinysns.domain.events import Elected, FirstCommit
 from tinysns.domain.levels import ALL_NUMBERED, LevelTooLow
 from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post, stand_in
@@ -40,7 +41,6 @@ log = logging.getLogger(__name__)
 LAZY_MS = 20.0  # committed entries are batched for so long while no client here waits for them
 TRANSFER_AGAIN_SECONDS = 0.1
 PROPOSE_AGAIN_SECONDS = 0.05
-LOG_ELECTION_SECONDS = 0.03
 # The limit of the commands that were submitted here and are not applied here yet. It takes effect if the state is
 # slower than the log. A further write fails at once with RESOURCE_EXHAUSTED, and has no effect. The native member has a
 # separate limit of 64 MiB for uncommitted commands.
@@ -151,6 +151,10 @@ class Replica:
     @property
     def applied_index(self) -> int:
         return self._visible
+
+    @property
+    def is_state_free(self) -> bool:
+        return self._applier.may_write_on_loop
 
     @property
     def level(self) -> int:
@@ -375,7 +379,7 @@ class Replica:
     def _log_soon(self, event: Elected | FirstCommit) -> None:
         """Log an election after the clients that have waited for it were answered. The event has its own time."""
         self._unlogged.append(event)
-        self._loop.call_later(LOG_ELECTION_SECONDS, self._log_elections)
+        self._loop.call_later(pace.FAILOVER_SECONDS, self._log_elections)
 
     def _log_elections(self) -> None:
         while self._unlogged:

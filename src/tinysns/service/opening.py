@@ -1,4 +1,4 @@
-"""Read the opening of a timeline, and its further pages. Each takes one transaction, and so one trip to a thread."""
+"""Read the opening of a timeline, and its further pages. Each takes one transaction."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

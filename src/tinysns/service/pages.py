@@ -5,7 +5,7 @@ from functools import partial
 from typing import TypeAlias
 
 from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
-from tinysns.rpc.failures import CallFailed, unknown_user
+from tinysns.rpc.failures import unknown_user
 from tinysns.rpc.raw import parse
 from tinysns.service.admission import check_cursor, check_token
 from tinysns.storage import pages
@@ -34,11 +34,7 @@ def of_users(raw: bytes) -> Query:
 
 def read(lookups: Lookups, query: Query, proof: bytes) -> bytes:
     with lookups.view() as view:
-        try:
-            return query(proof, view)
-        except CallFailed as e:  # inside the view, an error would close the database connection
-            refusal = e
-    raise refusal
+        return query(proof, view)
 
 
 def _post_page(request: sns_pb2.PostsRequest, proof: bytes, view: ReadView) -> bytes:

@@ -1,8 +1,6 @@
-"""Reads from this master's own state, in threads. After Queries.barrier, they are linearizable."""
+"""Reads from this master's own state. After Queries.barrier, they are linearizable."""
 
-import asyncio
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Concatenate, ParamSpec, TypeVar
 
@@ -12,14 +10,13 @@ from tinysns.replication.interface import Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.counters import Counters
+from tinysns.service.query_runner import QueryRunner
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
-# SQLite reads hold the GIL most of the time, so more threads would not be faster.
-_THREADS = 4
 # Users in one piece. While a piece is serialised, no other thread runs.
 _PIECE_USERS = 5_000
 
@@ -38,7 +35,7 @@ class Queries:
         self._lookups = lookups
         self._submitter = submitter
         self._counters = counters
-        self._executor = ThreadPoolExecutor(_THREADS, "sns-read")
+        self._runner = QueryRunner(lookups, lambda: submitter.is_state_free)
         self._users = SingleFlight(lambda: self.run(_serialised_users))
 
     async def barrier(self) -> None:
@@ -51,9 +48,8 @@ class Queries:
         await self._submitter.serving()
 
     async def run(self, query: Callable[Concatenate[Lookups, P], T], *arguments: P.args, **options: P.kwargs) -> T:
-        """Call a method of Lookups in a thread: `await reads.run(Lookups.newest, user, 20)`."""
-        read = partial(query, self._lookups, *arguments, **options)
-        return await asyncio.get_running_loop().run_in_executor(self._executor, read)
+        """Call a method of Lookups: `await reads.run(Lookups.newest, user, 20)`. It must not change its arguments."""
+        return await self._runner.run(partial(query, self._lookups, *arguments, **options))
 
     async def users(self) -> bytes | None:
         """Return all users, serialised as the first part of a reply to List: they are field 1 in each interface. Return
@@ -62,7 +58,7 @@ class Queries:
 
     def close(self) -> None:
         """Cancel waiting reads. Running reads end in their threads."""
-        self._executor.shutdown(wait=False, cancel_futures=True)
+        self._runner.close()
 
 
 def _serialised_users(lookups: Lookups) -> bytes | None:

@@ -14,8 +14,8 @@ import grpc
 from tinysns.rpc.failures import CallFailed
 from tinysns.service.budget import Budget
 
-# Further queries wait, as do those of a stream with as many unsent pages. This is twice the threads of queries.py: they
-# stay busy, and other calls find a short queue there.
+# Further queries wait, as do those of a stream with as many unsent pages. This is twice the threads of query_runner.py:
+# they stay busy, and other calls find a short queue there.
 MAX_RUNNING = 8
 MAX_WAITING = 2_000  # a few seconds of work; a further new timeline fails with RESOURCE_EXHAUSTED and a time to return
 MAX_RETURN_SECONDS = 30.0  # further clients all get this time: those that never return must not delay the others
@@ -29,7 +29,7 @@ class ReadQueue:
         self._budget = budget
         self._running = asyncio.Semaphore(MAX_RUNNING)
         self._admitted = 0  # running and waiting
-        self._query_seconds = 0.005  # a moving average, including the wait for a thread
+        self._query_seconds = 0.005  # a moving average, including the wait for its turn
         self._last_return_at = 0.0
 
     @asynccontextmanager
