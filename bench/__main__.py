@@ -11,6 +11,7 @@ _COMMANDS = {
     "crowd": "Measure a cluster with many clients and a large graph of users.",
     "scale": "Measure how reads grow with readers.",
     "slow": "Measure slow masters, slow lines and lasting faults.",
+    "failover": "Measure kills of the leader in the lab, in turns with another commit.",
     "peers": "Measure Tiny SNS beside etcd and NATS JetStream.",
     "evaluation": "Run the assignment's evaluation, and write its page.",
     "figures": "Measure the figures in the docs, and write them there.",

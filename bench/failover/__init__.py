@@ -1,0 +1,1 @@
+"""Compares what a kill of the leader costs in `make demo`, between two commits."""
