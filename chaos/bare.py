@@ -20,6 +20,7 @@ from chaos.bare_server import CALL, ECHO, BareServer
 from chaos.checks.downtime import NEVER, NS_PER_MS, Wait, downtime_ms, longest_ns
 from chaos.helpers import Helper
 from chaos.traffic.probe import QUICK_SECONDS
+from tinysns.domain import pace
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.tasks import EXIT_CRASH, Tasks
 
@@ -27,8 +28,7 @@ _RESTING_SECONDS = 0.1  # between an answer and the next call, except around a k
 _FULL_PACE_NS = 5_000_000  # a call that takes twice as long shows half of the full pace
 _MIN_PACE = 0.1  # the least speed of `Baseline.clock`, so that every timeout ends
 _FAULT_FREE_SECONDS = 0.3
-_FAILOVER_SECONDS = 0.25  # until the next server starts, which would take CPU time from the client
-KILL_SECONDS = _FAULT_FREE_SECONDS + _FAILOVER_SECONDS  # for `Baseline.kill`, without the start of the new server
+KILL_SECONDS = _FAULT_FREE_SECONDS + pace.FAILOVER_SECONDS  # for `Baseline.kill`, until the new server starts
 _TRY_SECONDS = 1.0
 _ECHO_EVERY_SECONDS = 0.01
 _WARM_ECHOES = 20
@@ -97,7 +97,7 @@ class Baseline:
         self.kills += 1
         killed_ns = time.monotonic_ns()
         os.kill(self._servers[victim].process.pid, signal.SIGKILL)
-        time.sleep(_FAILOVER_SECONDS)  # the measure
+        time.sleep(pace.FAILOVER_SECONDS)  # the measure
         self._servers[victim].kill()
         self._servers[victim] = start_server()
         self._client.call(BareClient.connect, victim, self._servers[victim].call(BareServer.listen))

@@ -1,10 +1,10 @@
 """Sends a signal to a process, after a check that it belongs to the service. Runs on a host as root:
 
-    PYTHON -c "$(cat on_host.py)" SIGNAL PID MODULE USER GROUP [AGE_SECONDS ...]
+    PYTHON -c "$(cat on_host.py)" PAUSE_SECONDS SIGNAL PID MODULE USER GROUP [AGE_SECONDS ...]
 
 SIGNAL is a name, or 0 for the sham, which does everything else. GROUP is the control group of the process.
 In the playground, it is a variable that all its processes have, as "NAME=value". The script needs nothing but
-Python 3.9 or newer.
+Python 3.9 or newer. It ends PAUSE_SECONDS after the last signal.
 """
 
 import contextlib
@@ -17,7 +17,6 @@ import time
 
 _SUCCESSORS_SECONDS = 45.0  # less than the timeout of the runner (signals.py)
 _SETTLE_SECONDS = 0.05  # before the signal, because the start of this script has taken CPU time from the clients
-_FAILOVER_SECONDS = 0.1
 _EXEC_SECONDS = 5.0  # takes microseconds, unless the host is busy
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434  # conda's Python has no functions for these system calls
 _LIBC = ctypes.CDLL(None, use_errno=True)
@@ -116,5 +115,5 @@ def command_line(pid: str) -> list[str]:
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
-    time.sleep(_FAILOVER_SECONDS)  # ending Python, sudo and the SSH session would take CPU time from the failover
+    main(*sys.argv[2:])
+    time.sleep(float(sys.argv[1]))  # ending Python, sudo and the SSH session would take CPU time from the failover

@@ -28,6 +28,7 @@ from chaos.faults.base import (
 )
 from chaos.faults.lasting import Lasting, Place
 from chaos.remotes import Remote, Remotes
+from tinysns.domain import pace
 from tinysns.local import keeper
 
 _SUCCESSORS_SECONDS = 60.0  # until all successors have been killed
@@ -224,4 +225,4 @@ def _signalling(remote: Remote, target: Target, victim: Victim, name: str, *ages
             raise CannotInject(f"the {target} of {victim.host} reports pid {pid}, but systemd reports {unit_pid}")
     program = (files("chaos.faults") / "on_host.py").read_text(encoding="utf-8")
     arguments = (name, str(pid), target.module, remote.host.service_user, group, *map(str, ages_seconds))
-    return shlex.join((remote.host.python, "-ISE", "-c", program, *arguments))
+    return shlex.join((remote.host.python, "-ISE", "-c", program, str(pace.FAILOVER_SECONDS), *arguments))

@@ -32,7 +32,6 @@ def broken_relations(limits: Limits) -> list[str]:
         ),
         "a link outlasts the pauses of the call that needed it": timing.CALL_PAUSES_SECONDS[1]
         < timing.IDLE_LINK_SECONDS,
-        "a lost master is not dialed during the election": timing.DIAL_PAUSES_SECONDS[0] >= timing.FAILOVER_SECONDS,
     }
     return [relation for relation, holds in relations.items() if not holds]
 
@@ -99,11 +98,26 @@ async def test_a_call_that_both_links_refuse_finds_a_third_master(cluster: Clust
 async def test_a_crowd_without_any_link_does_not_wait_for_its_turn(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(timing, "FAILOVER_SECONDS", 3600.0)
+    monkeypatch.setattr(pace, "FAILOVER_SECONDS", 3600.0)
     cluster.clients = 1_000
     async with Client(cluster.router_addresses, limits=PATIENT) as client:
         await cluster.met_by(client)
         await asyncio.gather(*(master.kill() for master in cluster.masters if master.address in client.connected))
+        await client.session().login("ada")
+
+
+async def test_no_link_opens_during_a_failover_unless_work_needs_it(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        await cluster.met_by(client)
+        monkeypatch.setattr(pace, "FAILOVER_SECONDS", 3600.0)
+        first, spare = (master for master in cluster.masters if master.address in client.connected)
+        await first.kill()
+        await first.start()
+        await asyncio.sleep(4 * timing.DIAL_PAUSES_SECONDS[0])  # time for a link that must not open
+        assert client.connected == (spare.address,)
+        await spare.kill()
         await client.session().login("ada")
 
 

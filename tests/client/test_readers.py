@@ -207,7 +207,7 @@ async def test_many_timelines_that_wait_for_the_same_link_use_all_voters(
 
     async def slowly(masters: Masters, addresses: Sequence[str], seconds: float) -> None:
         await connect_to(masters, addresses, seconds)
-        await asyncio.sleep(2 * timing.FAILOVER_SECONDS)
+        await asyncio.sleep(2 * pace.FAILOVER_SECONDS)
 
     monkeypatch.setattr(Masters, "_connect_to", slowly)
     cluster.spread = cluster.masters
@@ -260,7 +260,7 @@ async def test_a_new_spare_link_waits_until_the_timelines_run_again(
         await until(lambda: second.timelines)
         await first.kill()
         await until(lambda: first.address not in bob.client.connected)
-        await asyncio.sleep(10 * timing.FAILOVER_SECONDS)  # time for a link that must not open
+        await asyncio.sleep(2 * pace.FAILOVER_SECONDS)  # time for a link that must not open
         assert bob.client.connected == (second.address,)
         second.resume()
         await bob.receive_one_more()

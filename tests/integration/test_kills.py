@@ -10,6 +10,7 @@ import pytest
 from tests.integration.course_clients import SNS, Stream, User
 from tests.integration.traffic import Traffic
 from tinysns.cli import why
+from tinysns.domain import pace
 from tinysns.local.local_cluster import LocalCluster, until
 
 pytestmark = pytest.mark.cluster
@@ -30,6 +31,18 @@ async def test_kills_of_the_leader_lose_and_duplicate_nothing(service: LocalClus
             assert after.pid != before.pid
             assert after.incarnation == before.incarnation + 1
             assert leading.term > before.term
+
+
+async def test_a_second_kill_in_the_pause_of_a_failover_loses_nothing(service: LocalCluster) -> None:
+    async with Traffic(service) as traffic:
+        await traffic.goes_on()
+        first = await service.leader()
+        others = [name for name in ("h2", "h3", "h4") if name != first]  # in the order of succession
+        service.kill_master(first)
+        await asyncio.sleep(pace.FAILOVER_SECONDS / 2)
+        service.kill_master(others[0])
+        await traffic.goes_on()
+        await service.ready()
 
 
 async def test_the_host_of_the_router_is_last_in_the_succession(service: LocalCluster) -> None:

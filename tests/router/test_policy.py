@@ -150,6 +150,39 @@ async def test_a_crowd_learns_of_a_hang_soon_and_of_other_changes_at_its_pace(mo
         assert (await anext(routes)).term == 3
 
 
+async def test_routes_wait_for_a_failover_unless_a_master_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pace, "FAILOVER_SECONDS", 3600.0)
+    routing = new_routing(4)
+    for rank in (1, 2, 3, 4):
+        report(routing, rank)
+    async with contextlib.aclosing(routing.routes()) as routes:
+        await anext(routes)
+        waiting = asyncio.create_task(anext(routes))
+        await asyncio.sleep(0)
+        routing.ended("10.0.0.1:3011", 1)
+        report(routing, 2, leader=2, term=2)
+        await asyncio.sleep(0.01)
+        assert not waiting.done()
+        assert routing.route().primary == "10.0.0.2:3011", "a new client does not wait"
+        for rank in (3, 4):
+            report(routing, rank, leader=2, term=2, lost="h2")
+        assert (await waiting).dead == ["10.0.0.2:3011"]
+
+
+async def test_further_ends_do_not_extend_the_pause_of_a_failover() -> None:
+    routing = new_routing(3)
+    report(routing, 1)
+    async with contextlib.aclosing(routing.routes()) as routes, asyncio.timeout(60):
+        await anext(routes)
+        waiting = asyncio.create_task(anext(routes))
+        await asyncio.sleep(0)
+        while not waiting.done():
+            routing.ended("10.0.0.1:3011", 1)
+            report(routing, 2, leader=2, term=2)
+            await asyncio.sleep(0)
+        assert waiting.result().term == 2
+
+
 async def test_a_crowd_stays_with_a_leader_that_was_only_late(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pace, "FEW_CLIENTS", 0)
     monkeypatch.setattr(pace, "failover_seconds", lambda _: 3600.0)

@@ -7,7 +7,6 @@ import subprocess
 import sys
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
-from functools import partial
 from pathlib import Path
 
 import grpc
@@ -166,12 +165,14 @@ async def test_all_routers_get_news_without_a_ping(router: Router, watch: Watche
             assert (await watcher.until(lambda r: r.term == 6)).primary == master.address
 
 
-async def test_only_the_first_router_that_runs_gets_news_at_once(router: Router, watch: Watcher) -> None:
+async def test_only_the_first_router_that_runs_gets_news_at_once(
+    router: Router, watch: Watcher, monkeypatch: pytest.MonkeyPatch
+) -> None:
     master = FakeMaster(1, leader=1, term=5)
     async with contextlib.AsyncExitStack() as stack:
         async with running() as first:
             links = await stack.enter_async_context(linked(master, first, router))
-            links.changed_soon = partial(links.changed_soon, 3600.0)
+            monkeypatch.setattr(reporting, "SOON_SECONDS", 3600.0)
             assert (await watch.until(lambda r: r.leader != "")).term == 5
             master.follow(1, 6)
             links.changed()

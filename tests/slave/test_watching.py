@@ -26,7 +26,7 @@ async def test_a_killed_master_is_replaced_at_once(host: Host) -> None:
     assert second.last_exit == "killed by SIGKILL"
     assert second.restarts == 1
     log = host.log.read_text()
-    assert "killed by SIGKILL; the next one starts in 0.05 s" in log, "the others elect meanwhile, and that is all"
+    assert "killed by SIGKILL; the next one starts in 0.25 s" in log, "the others elect meanwhile, and that is all"
 
 
 async def test_the_restart_delay_is_shown(host: Host) -> None:

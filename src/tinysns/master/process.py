@@ -159,8 +159,12 @@ class Master:
         wait: every master accepts calls, clients notice a killed one themselves, and an election needs the processors.
         """
         reported: tuple[str, frozenset[int]] | None = None
+        ended = set[int]()
         while True:
             change = replica.next_change()
+            before, ended = ended, replica.lost_peers.keys() - replica.slow_members
+            if ended - before:
+                self._router_links.pause_for_failover()
             if (urgent := (replica.problem, replica.slow_members)) != reported:
                 reported = urgent
                 self._router_links.changed()

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 import grpc
 
 from tinysns.rpc.channels import Opener
+from tinysns.runtime.batch_timer import BatchTimer
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
 
@@ -44,8 +45,7 @@ class RouterLinks:
         self, addresses: Sequence[str], open_channel: Opener, state: Callable[[], router_pb2.Message], tls: bool = False
     ) -> None:
         self._links = [RouterLink(address, open_channel, state, tls) for address in addresses]
-        self._soon: asyncio.TimerHandle | None = None
-        self._soon_at = 0.0
+        self._timer = BatchTimer(self._report_to_all)
 
     def start(self, tasks: Tasks) -> None:
         for link in self._links:
@@ -68,22 +68,21 @@ class RouterLinks:
         """
         if first := next((link for link in self._links if link.connected), None):
             first.changed()
-        self.changed_soon()
+        self._timer.request(SOON_SECONDS, is_urgent=True)
 
     def changed_soon(self, seconds: float = SOON_SECONDS) -> None:
         """Report a change that can wait, together with all others within `seconds`."""
-        loop = asyncio.get_running_loop()
-        if self._soon is None or loop.time() + seconds < self._soon_at:
-            if self._soon is not None:
-                self._soon.cancel()
-            self._soon, self._soon_at = loop.call_later(seconds, self._report_to_all), loop.time() + seconds
+        self._timer.request(seconds)
+
+    def pause_for_failover(self) -> None:
+        """Postpone the changes that can wait."""
+        self._timer.pause_for_failover()
 
     def load_changed(self, open_streams: int) -> None:
         """Report a new number of timelines. The more there are, the less one of them matters."""
         self.changed_soon(max(SOON_SECONDS, open_streams * _SECONDS_PER_STREAM))
 
     def _report_to_all(self) -> None:
-        self._soon = None
         for link in self._links:
             link.changed()
 

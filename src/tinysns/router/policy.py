@@ -17,6 +17,7 @@ from tinysns.domain import pace
 from tinysns.router.reports import ReportRejected, report_of
 from tinysns.router.table import Table
 from tinysns.rpc.failures import CallFailed
+from tinysns.runtime.batch_timer import BatchTimer
 from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.settings import PROXY, RouterSettings
 from tinysns.runtime.waker import Waker
@@ -61,8 +62,7 @@ class Routing:
         self._watching: set[asyncio.Event] = set()
         self._waker = Waker()
         self._hanging = set[str]()
-        self._sending: asyncio.TimerHandle | None = None  # of a change that waits
-        self._sending_at = 0.0
+        self._timer = BatchTimer(self._send_routes)
         self._reported = asyncio.Event()
 
     def route(self, stay: str = "") -> pb.Route | None:
@@ -193,6 +193,12 @@ class Routing:
         self._sent[message.text] //= 2
         self._reported.set()
 
+    def ended(self, address: str, stream: int) -> None:
+        """Process the end of a master's stream. Clients notice a killed master themselves, so their route can wait."""
+        if self.table.is_current(address, stream):
+            self._timer.pause_for_failover()
+            self.table.ended(address, stream)
+
     async def watch_silence(self) -> None:
         """Disconnect silent masters from the table, without end."""
         while True:
@@ -220,19 +226,10 @@ class Routing:
         before, self._hanging = self._hanging, self.table.hanging()
         seconds = pace.failover_seconds(pace.crowd_seconds(len(self._watching)))
         if self._hanging - before:
-            seconds = min(seconds, HANG_SECONDS)
-        if not seconds:
-            self._send_routes()
-            return
-        loop = asyncio.get_running_loop()
-        if self._sending is None or loop.time() + seconds < self._sending_at:
-            if self._sending is not None:
-                self._sending.cancel()
-            self._sending, self._sending_at = loop.call_later(seconds, self._send_routes), loop.time() + seconds
+            self._timer.request(min(seconds, HANG_SECONDS), is_urgent=True)
+        else:
+            self._timer.request(seconds)
 
     def _send_routes(self) -> None:
-        if self._sending is not None:
-            self._sending.cancel()
-            self._sending = None
         for event in self._watching:
             self._waker.wake(event)

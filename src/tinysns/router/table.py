@@ -87,10 +87,14 @@ class Table:
         """Raise ReportRejected if `record` would. Store nothing."""
         check_report(report, self._members, [r for r in self._reports() if r.address != report.address])
 
+    def is_current(self, address: str, stream: int) -> bool:
+        """Return whether the master's last report came on this stream."""
+        return address in self._rows and self._rows[address].stream == stream
+
     def ended(self, address: str, stream: int) -> None:
         """Disconnect the master, unless it has reported on a newer stream."""
-        row = self._rows.get(address)
-        if row is not None and row.stream == stream:
+        if self.is_current(address, stream):
+            row = self._rows[address]
             row.has_ended = True
             self._disconnect((row,))
 

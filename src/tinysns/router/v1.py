@@ -60,7 +60,7 @@ class RouterService(router_pb2_grpc.RouterServicer):
                     await context.write(pb.Message(text=self._routing.available(), state=state))
         finally:
             for address in spoke:
-                self._routing.table.ended(address, stream)
+                self._routing.ended(address, stream)
 
     @sends_errors
     async def GetRoute(self, request: pb.RouteRequest, context: AnyContext) -> pb.Route:

@@ -15,6 +15,7 @@ from pathlib import Path
 from google.protobuf.message import DecodeError
 
 from tinysns import __version__
+from tinysns.domain import pace
 from tinysns.domain.supervision import Rules
 from tinysns.rpc.failures import AnyContext
 from tinysns.rpc.server import Server
@@ -33,9 +34,6 @@ from tinysns.wire.v1 import slave_pb2, slave_pb2_grpc
 SOCKET_NAME = "slave.sock"
 MAX_BEAT_BYTES = 4096  # a longer datagram is cut, and ignored
 _DRAIN_SECONDS = 0.1
-# Shortest delay before a restart. A new master needs much processor time for its imports. On a machine with few
-# cores, the delay first leaves that time to the election, and to clients that move to other masters.
-_STAND_ASIDE_SECONDS = 0.05
 
 
 async def run_slave(config: Path, process: Process) -> None:
@@ -78,7 +76,7 @@ async def run_slave(config: Path, process: Process) -> None:
 
 def _rules(settings: SlaveSettings) -> Rules:
     return Rules(
-        restart_delay_seconds=max(settings.restart_delay_seconds, _STAND_ASIDE_SECONDS),
+        restart_delay_seconds=max(settings.restart_delay_seconds, pace.FAILOVER_SECONDS),
         silence_seconds=settings.silence_seconds,
         stuck_seconds=settings.stuck_seconds,
         start_seconds=settings.start_seconds,

@@ -26,6 +26,7 @@ from tinysns.client._links.timeline_stream import PAGE_BYTES, OpenTimeline, Time
 from tinysns.client._links.timeout import Timeout, silent_link_seconds
 from tinysns.client._links.watchdog import Watchdog
 from tinysns.client._links.write_stream import WriteStream
+from tinysns.domain import pace
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
@@ -340,7 +341,7 @@ class Link:
             self._end()  # if the connection has failed, its calls end by themselves, with their reasons
             try:
                 if self.has_worked:  # otherwise, gRPC would go on dialing
-                    await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self._owner.crowd_seconds()))
+                    await asyncio.sleep(pace.FAILOVER_SECONDS + turn_in_crowd(self._owner.crowd_seconds()))
             finally:
                 self.lose()
                 await self._channel.close()

@@ -357,7 +357,7 @@ class Masters:
         with contextlib.suppress(TimeoutError):
             async with TimeLimit(pace.MAX_CROWD_SECONDS):
                 while True:
-                    await asyncio.sleep(timing.FAILOVER_SECONDS + turn_in_crowd(self.route.crowd_seconds))
+                    await asyncio.sleep(pace.FAILOVER_SECONDS + turn_in_crowd(self.route.crowd_seconds))
                     if not any(waiting.has_begun for waiting in self.resuming):  # an error can keep one that has ended
                         return
 

@@ -17,7 +17,6 @@ PROMPT_BATCH_SECONDS = 1.0  # `post_all` puts more bytes in flight while its bat
 
 # -- masters -----------------------------------------------------------------------------------------------------------
 
-FAILOVER_SECONDS = 0.05  # for so long after a loss, links are not opened or closed: the election needs the processors
 PREFERRED_MASTER_SECONDS = 0.02  # how long a new client waits for the preferred master once another one is connected
 SILENT_LINK_SECONDS = 2.0  # a connection is replaced if it stays silent for so long after the timeout of a probe
 IDLE_LINK_SECONDS = 10.0  # a third link is closed after so long without calls
