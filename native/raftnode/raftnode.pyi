@@ -244,6 +244,10 @@ class Node:
         A `Decided` follows for each call, in order."""
     def members(self) -> tuple[list[int], list[int]]:
         """Returns (voters, learners). A removed voter counts until its removal is durable here."""
+    def read_log(self, after: int, max_bytes: int) -> list[tuple[int, int, bool, bytes | None]] | None:
+        """Reads about `max_bytes` of the entries after this index from the disk. None: they cannot be read at present.
+
+        Each is (index, term, is_committed, data). A change of membership has None as its data."""
     def status(self) -> Status: ...
     def stop(self) -> None:
         """Ends the threads, and closes links and log. On a stalled disk, this takes until the write returns."""

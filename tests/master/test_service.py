@@ -71,7 +71,7 @@ def service(
     folder: Path, state: StateMachine, replica: Standing, digest: Callable[[], tuple[int, str]] = lambda: (0, "")
 ) -> MasterService:
     lookups, nobody = SimpleNamespace(digest=digest), SimpleNamespace()
-    return MasterService(settings(folder), "c1", 1, replica, nobody, nobody, state, lookups, Counters(), nobody)
+    return MasterService(settings(folder), "c1", 1, replica, nobody, nobody, state, lookups, Counters(), nobody, nobody)
 
 
 @pytest.fixture
@@ -257,3 +257,8 @@ async def test_concurrent_digest_requests_read_the_state_once(tmp_path: Path, st
     goes_on.set()
     assert {answer.sha256 for answer in await asyncio.gather(first, *others)} == {"d"}
     assert len(reads) == 2, "those who came meanwhile share one that is not older than their question"
+
+
+async def test_without_certificates_no_port_shows_the_log(tmp_path: Path, state: StateMachine) -> None:
+    with pytest.raises(Ended, match="certificate"):
+        await service(tmp_path, state, Standing()).GetLog(pb.LogRequest(), Context())

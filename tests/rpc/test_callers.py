@@ -73,6 +73,7 @@ def test_methods_that_change_the_cluster_or_export_its_data_are_not_public() -> 
         f"{master}/TransferLeadership": OPERATOR,
         f"{master}/ChangeMember": OPERATOR,
         f"{master}/RaiseLevel": OPERATOR,
+        f"{master}/GetLog": OPERATOR,
         "/tinysns.v1.Sns/HasTimeline": ROUTER,
         "/tinysns.v1.Slave/GetDiary": HOST,
         "/tinysns.v1.Slave/CallBack": HOST,

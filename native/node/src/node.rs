@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mio::{Poll, Waker};
-use raft::eraftpb::Entry;
+use raft::eraftpb::{Entry, EntryType};
 use tinysns_member::{Archive, Change, Event, Member, NodeId, Opening, Status, Ticket, Unusable};
 
 use crate::clock;
@@ -66,6 +66,15 @@ pub struct Counters {
     pub usual_write: Duration,
     pub log_bytes: u64,
     pub space: Space,
+}
+
+/// A durable entry of the log, for display.
+pub struct LogEntry {
+    pub index: u64,
+    pub term: u64,
+    pub is_committed: bool,
+    /// None: the entry changes the membership.
+    pub data: Option<Bytes>,
 }
 
 impl Node {
@@ -189,6 +198,21 @@ impl Node {
 
     pub fn status(&self) -> Status {
         self.published.status()
+    }
+
+    /// Reads about `max_bytes` of the entries after this index, on the caller's thread. See `Log::peek`.
+    pub fn read_log(&self, after: u64, max_bytes: usize) -> Option<Vec<LogEntry>> {
+        // Up to the commit index, the disk can still hold entries that are being replaced. Those handed out are final.
+        let status = self.status();
+        let committed = status.commit.min(status.handed_out);
+        let entries = self.log.peek(after.saturating_add(1).max(status.first), max_bytes)?;
+        let shown = |entry: Entry| LogEntry {
+            index: entry.index,
+            term: entry.term,
+            is_committed: entry.index <= committed,
+            data: (entry.get_entry_type() == EntryType::EntryNormal).then_some(entry.data),
+        };
+        Some(entries.into_iter().map(shown).collect())
     }
 
     pub fn counters(&self) -> Counters {

@@ -8,7 +8,7 @@ use pyo3::exceptions::{PyOSError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
 use pyo3::types::{PyList, PyMapping};
-use tinysns_node::{Change, Credentials, Limits, Settings, StartError, Timing, COMMAND_BYTES};
+use tinysns_node::{Change, Credentials, Limits, LogEntry, Settings, StartError, Timing, COMMAND_BYTES};
 
 use crate::events::{to_python, Committed};
 use crate::{CannotListen, InUse, NoAccess, Overloaded, Unusable};
@@ -33,6 +33,9 @@ impl From<NotStarted> for PyErr {
 
 /// Wraps a `StartError`, because Rust allows conversions to `PyErr` only from types of this crate.
 struct NotStarted(StartError);
+
+/// The fields of a `LogEntry`, in their order.
+type EntryFields = (u64, u64, bool, Option<Vec<u8>>);
 
 #[pyfunction]
 #[pyo3(signature = (path, voters, index = 1, learners = Vec::new()))]
@@ -163,6 +166,11 @@ impl Node {
 
     fn members(&self) -> (Vec<u64>, Vec<u64>) {
         self.node.members()
+    }
+
+    fn read_log(&self, py: Python<'_>, after: u64, max_bytes: usize) -> Option<Vec<EntryFields>> {
+        let fields = |entry: LogEntry| (entry.index, entry.term, entry.is_committed, entry.data.map(Vec::from));
+        py.detach(|| Some(self.node.read_log(after, max_bytes)?.into_iter().map(fields).collect()))
     }
 
     fn status(&self) -> Status {

@@ -10,10 +10,9 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from tinysns.client import Client, SnsError
-from tinysns.domain.writes import Unfollow
+from tinysns.domain.writes import PROBE
 
 _EVERY_SECONDS = 0.01
-_NO_EFFECT = Unfollow("tinysns-probe-of-nobody", "nobody")
 
 
 @dataclass(slots=True)
@@ -34,7 +33,7 @@ async def probe(client: Client, file: Path) -> None:
         answers = seen.answers
         try:
             await session.room()  # unanswered writes may fill the window
-            await session.submit(_NO_EFFECT)
+            await session.submit(PROBE)
             seen.answers += 1
         except SnsError as e:
             seen.failure = str(e)

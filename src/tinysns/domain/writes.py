@@ -104,6 +104,9 @@ class Deletion:
 
 Write = Login | Follow | Unfollow | Post | Register | Deletion
 
+PROBE = Unfollow("tinysns-probe-of-nobody", "nobody")
+"""A write for measurements. It has no effect, but passes through the log."""
+
 
 def check_write(write: Write) -> None:
     """Raise Refused unless all fields of the write are valid."""

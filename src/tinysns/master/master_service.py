@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+import raftnode
 from grpc import StatusCode
 
 from tinysns import __version__
@@ -13,6 +14,7 @@ from tinysns.domain.levels import NEWEST
 from tinysns.domain.membership import Part
 from tinysns.master import snapshot_sender
 from tinysns.master.levels import Levels
+from tinysns.master.log_summary import summarize
 from tinysns.master.member_changes import Members
 from tinysns.master.reporting import RouterLinks
 from tinysns.master.snapshot_sender import SnapshotSender, TooManyTransfers
@@ -35,6 +37,8 @@ TRANSFER_SECONDS = 2.0
 MIN_LEADING_SECONDS = 1.0
 # A new member needs the entry that added it. Standbys and readers apply that a moment after the leader.
 CATCH_UP_SECONDS = 0.3
+# Some hundred small entries, which take a few milliseconds to decode.
+MAX_LOG_PAGE_BYTES = 32 * 1024
 
 
 class MasterService(master_pb2_grpc.MasterServicer):
@@ -52,7 +56,9 @@ class MasterService(master_pb2_grpc.MasterServicer):
         lookups: Lookups,
         counters: Counters,
         router_links: RouterLinks,
+        node: raftnode.Node,
     ) -> None:
+        self._node = node
         self._settings, self._cluster_id, self._incarnation = settings, cluster_id, incarnation
         self._started_unix_ns = time.time_ns()  # for display
         self._replica, self._members, self._levels, self._state = replica, members, levels, state
@@ -186,6 +192,18 @@ class MasterService(master_pb2_grpc.MasterServicer):
             sentence = f"{self._settings.name} has not applied the new level yet; try again"
             raise CallFailed(StatusCode.UNAVAILABLE, "NOT_YET", sentence, definite=False) from None
         return pb.RaiseLevelReply()
+
+    @sends_errors
+    async def GetLog(self, request: pb.LogRequest, context: AnyContext) -> pb.LogPage:
+        name = self._settings.name
+        if self._settings.tls is None:  # operators then share the port of clients
+            sentence = f"{name} shows its log only to operators with a certificate; deploy with TLS"
+            raise CallFailed(StatusCode.PERMISSION_DENIED, "STRANGER", sentence)
+        entries = await asyncio.to_thread(self._node.read_log, request.after_index, MAX_LOG_PAGE_BYTES)
+        if entries is None:
+            sentence = f"{name} cannot read its log after entry {request.after_index}; try again"
+            raise CallFailed(StatusCode.UNAVAILABLE, "NOT_YET", sentence)
+        return pb.LogPage(entries=[summarize(*entry) for entry in entries], last_index=self._node.status().last)
 
 
 def _resident_bytes() -> int:

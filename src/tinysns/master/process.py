@@ -132,6 +132,7 @@ class Master:
             lookups,
             services.counters,
             self._router_links,
+            node,
         )
         master_pb2_grpc.add_MasterServicer_to_server(service, server.handlers)
         deletions = Deletions(replica, levels, services.reads, settings.hold_seconds)

@@ -9,11 +9,10 @@ from dataclasses import dataclass
 
 from tinysns.client import Client, TimelinePost
 from tinysns.client.errors import Definite, Refusal, SnsError, refusal
-from tinysns.domain.writes import Answer, Post, Unfollow
+from tinysns.domain.writes import PROBE, Answer, Post
 from tinysns.runtime.tasks import Tasks
 
 WRITER, FOLLOWER = "ann", "bob"
-_WITHOUT_EFFECT = Unfollow("tinysns-probe-of-nobody", "nobody")  # has no effect, but passes through the log
 _NOT_FOLLOWING = (
     f"The post is stored, but {FOLLOWER} does not follow {WRITER}."
     f" To see the next posts here, run: sns follow {FOLLOWER} {WRITER}"
@@ -94,7 +93,7 @@ class Users:
         """Measure a write that has no effect."""
         if len(self._unanswered) < _MAX_WAITING:
             with suppress(SnsError):  # such as a full disk, which a post reports
-                await self._measure(self._session.submit(_WITHOUT_EFFECT))
+                await self._measure(self._session.submit(PROBE))
 
     async def _await_post(self, write: Post, post: ShownPost, pending: Awaitable[Answer]) -> None:
         try:

@@ -39,7 +39,7 @@ _TABLE = (
     (MASTER, "tinysns.v1.Router", "AddMaster DualPing"),
     (ANYBODY, "tinysns.v1.Master", "GetStatus GetDigest"),
     (MASTER, "tinysns.v1.Master", "FetchState"),
-    (OPERATOR, "tinysns.v1.Master", "TransferLeadership ChangeMember RaiseLevel"),
+    (OPERATOR, "tinysns.v1.Master", "TransferLeadership ChangeMember RaiseLevel GetLog"),
     (ANYBODY, "tinysns.v1.Slave", "GetStatus"),
     (HOST, "tinysns.v1.Slave", "GetDiary CallBack"),
 )

@@ -40,6 +40,7 @@ watch_route = _stream("Router/Watch", router_pb2.RouteRequest, router_pb2.Route)
 known_masters = _unary("Router/GetMasters", router_pb2.MastersRequest, router_pb2.Masters)
 master_status = _unary("Master/GetStatus", master_pb2.StatusRequest, master_pb2.MasterStatus)
 master_digest = _unary("Master/GetDigest", master_pb2.DigestRequest, master_pb2.StateDigest)
+master_log = _unary("Master/GetLog", master_pb2.LogRequest, master_pb2.LogPage)
 transfer_leadership = _unary(
     "Master/TransferLeadership", master_pb2.TransferLeadershipRequest, master_pb2.TransferLeadershipReply
 )

@@ -169,6 +169,15 @@ impl Log {
         }
     }
 
+    /// Returns about `max_bytes` of entries from `low` on, for display. None: they cannot be read, for example because
+    /// a write has just removed them. That does not count as damage.
+    pub fn peek(&self, low: u64, max_bytes: usize) -> Option<Vec<Entry>> {
+        match self.with(|engine| Ok(engine.last_index(GROUP))).ok()? {
+            Some(last) if last >= low => self.fetch(low, last + 1, max_bytes).ok(),
+            _ => Some(Vec::new()),
+        }
+    }
+
     fn fetch(&self, low: u64, high: u64, max_bytes: usize) -> raft_engine::Result<Vec<Entry>> {
         let fetch = |engine: &Engine<_>| {
             let mut found = Vec::new();

@@ -212,3 +212,35 @@ class RaiseLevelRequest(_message.Message):
 class RaiseLevelReply(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
+
+class LogRequest(_message.Message):
+    __slots__ = ("after_index",)
+    AFTER_INDEX_FIELD_NUMBER: _ClassVar[int]
+    after_index: int
+    def __init__(self, after_index: _Optional[int] = ...) -> None: ...
+
+class LogPage(_message.Message):
+    __slots__ = ("entries", "last_index")
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    LAST_INDEX_FIELD_NUMBER: _ClassVar[int]
+    entries: _containers.RepeatedCompositeFieldContainer[EntrySummary]
+    last_index: int
+    def __init__(self, entries: _Optional[_Iterable[_Union[EntrySummary, _Mapping]]] = ..., last_index: _Optional[int] = ...) -> None: ...
+
+class EntrySummary(_message.Message):
+    __slots__ = ("index", "term", "committed", "kind", "more_writes", "write_hash", "text_hash")
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    TERM_FIELD_NUMBER: _ClassVar[int]
+    COMMITTED_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    MORE_WRITES_FIELD_NUMBER: _ClassVar[int]
+    WRITE_HASH_FIELD_NUMBER: _ClassVar[int]
+    TEXT_HASH_FIELD_NUMBER: _ClassVar[int]
+    index: int
+    term: int
+    committed: bool
+    kind: str
+    more_writes: int
+    write_hash: int
+    text_hash: int
+    def __init__(self, index: _Optional[int] = ..., term: _Optional[int] = ..., committed: _Optional[bool] = ..., kind: _Optional[str] = ..., more_writes: _Optional[int] = ..., write_hash: _Optional[int] = ..., text_hash: _Optional[int] = ...) -> None: ...

@@ -64,6 +64,11 @@ class MasterStub:
                 request_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelRequest.SerializeToString,
                 response_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelReply.FromString,
                 _registered_method=True)
+        self.GetLog = channel.unary_unary(
+                '/tinysns.v1.Master/GetLog',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.LogRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.LogPage.FromString,
+                _registered_method=True)
 
 
 class MasterServicer:
@@ -112,6 +117,13 @@ class MasterServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def GetLog(self, request, context):
+        """Describes entries of this master's log, without names, texts or tokens. It needs an operator's certificate.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_MasterServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -144,6 +156,11 @@ def add_MasterServicer_to_server(servicer, server):
                     servicer.RaiseLevel,
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelRequest.FromString,
                     response_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelReply.SerializeToString,
+            ),
+            'GetLog': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetLog,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.LogRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.LogPage.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -308,6 +325,33 @@ class Master:
             '/tinysns.v1.Master/RaiseLevel',
             tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelRequest.SerializeToString,
             tinysns_dot_wire_dot_v1_dot_master__pb2.RaiseLevelReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetLog(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Master/GetLog',
+            tinysns_dot_wire_dot_v1_dot_master__pb2.LogRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_master__pb2.LogPage.FromString,
             options,
             channel_credentials,
             insecure,
