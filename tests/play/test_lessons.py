@@ -1,6 +1,5 @@
 """What `sns lesson` does beside the lessons, which test_live_page.py runs."""
 
-import ast
 import os
 import signal
 import subprocess
@@ -11,6 +10,7 @@ from pathlib import Path
 import pytest
 
 import tinysns
+from tinysns.lessons.broken import source_of
 from tinysns.lessons.catalog import LESSONS
 from tinysns.local import keeper
 
@@ -21,10 +21,10 @@ LESSON = (sys.executable, "-m", "tinysns.cli", "lesson")
 
 
 @pytest.mark.parametrize("name", LESSONS)
-def test_the_method_that_keeps_a_rule_exists(name: str) -> None:
-    file, method = LESSONS[name].kept_by
-    classes = (node for node in ast.parse((PACKAGE / file).read_text()).body if isinstance(node, ast.ClassDef))
-    assert method in {f"{owner.name}.{getattr(node, 'name', '')}" for owner in classes for node in owner.body}
+def test_the_broken_lines_are_few_and_those_of_the_source(name: str) -> None:
+    _, code = source_of(name).split("\n", 1)
+    assert code in (PACKAGE / "lessons/broken.py").read_text()
+    assert 3 <= len(code.splitlines()) <= 6
 
 
 def test_no_server_imports_the_lessons() -> None:
@@ -45,6 +45,7 @@ def test_an_interrupted_lesson_leaves_nothing(tmp_path_factory: pytest.TempPathF
     with subprocess.Popen((*LESSON, "reads"), stdout=subprocess.PIPE, text=True, env=environment) as process:
         assert process.stdout is not None
         assert any("is cut" in line for line in process.stdout)
+        assert any("post hello/2" in line and "committed" in line for line in process.stdout)
         (folder,) = temporary.iterdir()
         process.send_signal(ending)
         assert process.wait() == (130 if ending is signal.SIGINT else -signal.SIGKILL)

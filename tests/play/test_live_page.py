@@ -15,6 +15,7 @@ import pytest
 from tests.integration.course_clients import SNS, User
 from tests.play.running import Playground, watch
 from tests.play.visitor import Visitor
+from tinysns.lessons.log_tail import MAX_ROWS
 
 pytestmark = [pytest.mark.cluster, pytest.mark.browser]
 
@@ -172,6 +173,36 @@ def test_a_leader_that_is_cut_off_is_one_of_two_and_only_the_other_commits(page:
     assert page.see(f"{card(leader)} .master small") == pid
 
 
+def test_a_post_stays_uncommitted_on_a_cut_off_leader_and_is_replaced_at_its_return(page: Visitor, look: Look) -> None:
+    def wait_for_probes() -> None:
+        page.wait_for(f"writes.at(-1).number > {page.wait_for('writes.at(-1)?.number') + MAX_ROWS}")
+
+    for _ in range(5):  # on a busy machine, the leader can change before the post reaches it
+        wait_for_probes()
+        leader, position = page.wait_until_healthy(), last_post(page)
+        page.click(f"{card(leader)} .cut")
+        see_arrival(page, "sent during the cut", position)
+        wait_for_probes()
+        if stuck := page.texts(f"{card(leader)} .post.uncommitted td"):
+            break
+        page.click(f"{card(leader)} .cut")
+    index, term, content, _ = stuck
+    assert content == "post sent during the cut"
+    page.wait_for("document.querySelectorAll('.host .post.uncommitted').length === 1")
+    page.see("#log-story", f"{leader} has a post in entry {index}")
+    look("uncommitted")
+    page.click(f"{card(leader)} .cut")
+    page.see("#log-story", f"{leader} has replaced")
+    wait_for_probes()
+    assert page.texts(f"{card(leader)} .replaced td")[:3] == [index, term, content]
+    page.see(f"{card(leader)} .replaced + .committed td:first-child", f"^{index}$")
+    assert int(page.see(f"{card(leader)} .replaced + tr td:nth-child(2)")) > int(term)
+    look("replaced")
+    assert page.value("$('traffic').lastElementChild.getBoundingClientRect().bottom + scrollY") < LAPTOP[1]
+    page.resize(*PHONE[:2])
+    look("replaced-phone")
+
+
 def test_no_half_of_a_split_cluster_leads_and_the_post_waits_until_they_are_joined(page: Visitor, look: Look) -> None:
     position = last_post(page)
     page.click("#try-split")
@@ -195,28 +226,40 @@ def test_readers_do_not_count_for_the_side_of_a_cut(playground: Playground, page
 
 
 @pytest.mark.parametrize(
-    ("name", "finding"),
+    ("name", "finding", "difference"),
     [
-        ("quorum", '"hello/1" missing'),
-        ("numbers", '"hello/1" duplicated'),
-        ("cursor", '"hello/2" missing'),
-        ("reads", '"hello/2" missing'),
+        ("quorum", 'lost post: "hello/1"', "h2 acknowledges it"),
+        ("numbers", 'duplicated post: ann wrote "hello/1"', "bob reads his"),
+        ("cursor", 'skipped post: "hello/2"', "on another host"),
+        ("reads", 'stale read: "hello/2"', "h2 answers"),
     ],
     ids=lambda value: value if str(value).isalpha() else "",
 )
-def test_a_lesson_has_its_anomaly_only_without_the_rule(page: Visitor, look: Look, name: str, finding: str) -> None:
+def test_a_lesson_has_its_anomaly_only_without_the_rule(
+    page: Visitor, look: Look, name: str, finding: str, difference: str
+) -> None:
     playground = "JSON.stringify([view.cluster.hosts.map(host => [host.pids, host.cut_from]), view.traffic.posts])"
     before = page.value(playground)
     page.click("#try-lessons")
     page.click(f"#questions [name={name}]")
     page.wait_for(f"view.traffic.lesson?.name === '{name}' && !view.traffic.lesson.is_running")
     look(name)
-    page.see("#why", r"The rule is in \S+, in src/tinysns/\S+\.py\.$")
+    page.see("#why.why")
+    page.see("#broken", "def _")
+    without_rule, with_rule = page.texts("#parts li:has(mark)")
+    assert difference in without_rule != with_rule
+    assert "position" not in page.texts("#parts")[0]
+    assert "hello/1" in page.texts("#parts .log .post bdi")
+    assert page.texts("#parts .replaced bdi") == ["hello/1"] * 2 * (name == "quorum")
+    assert page.value("$('lessons').scrollHeight <= $('lessons').clientHeight")
     assert page.texts("#parts h3") == ["Without the rule", "With the rule"]
     [wrong] = page.texts("#parts .wrong")
     assert finding in wrong
     assert page.texts("#parts section:first-child .wrong") == [wrong]
     assert len(page.texts("#parts section:last-child .right")) == 1
+    page.resize(*PHONE[:2])
+    look(f"{name}-phone")
+    assert page.value("$('lessons').scrollWidth <= $('lessons').clientWidth")
     page.click("#lessons form button")
     assert page.value(playground) == before
 
@@ -266,8 +309,9 @@ def test_a_post_stays_text_and_inside_its_row(page: Visitor, look: Look) -> None
         page.click("#form button")
         see_arrival(page, "", position)
         assert page.texts("#posts li:first-child bdi") == ["ann", text]
+    page.see(".host .log bdi", MARKUP)
     look("posts")
-    assert page.value("[document.querySelectorAll('#posts img').length, document.title]") == [0, "Tiny SNS playground"]
+    assert page.value("[document.querySelectorAll('img').length, document.title]") == [0, "Tiny SNS playground"]
     assert page.value("new Set([...document.querySelectorAll('#posts li')].map(row => row.offsetHeight)).size") == 1
     assert page.value("getComputedStyle(document.querySelector('#posts bdi:not(.author)')).overflow") == "hidden"
 

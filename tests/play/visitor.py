@@ -25,6 +25,9 @@ class Visitor(Page):
     def open(self, address: str, width: int, height: int, scheme: str) -> None:
         self._file = cast(Path, _Address(address))
         self.load(width=width, scheme=scheme)
+        self.resize(width, height)
+
+    def resize(self, width: int, height: int) -> None:
         self.ask("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
 
     def wait_for(self, expression: str) -> Any:

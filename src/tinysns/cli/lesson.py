@@ -2,6 +2,7 @@
 
 import shutil
 import textwrap
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 import click
@@ -10,7 +11,8 @@ from tinysns.cli import running
 from tinysns.cli.play import check_libraries
 
 if TYPE_CHECKING:
-    from tinysns.lessons.running import Line
+    from tinysns.lessons.lines import Line
+    from tinysns.lessons.log_tail import Row
 
 _MAX_COLUMNS = 100
 
@@ -40,12 +42,34 @@ def lesson(name: str | None) -> None:
 
 
 def _show(line: "Line") -> None:
-    from tinysns.lessons.running import Kind
+    from tinysns.lessons.lines import Kind
 
     if line.kind is Kind.FAILED:
         running.fail(line.text, running.EXIT_UNKNOWN)
+    if line.kind is Kind.LOGS:
+        _show_logs(line.logs)
+        return
+    if line.kind is Kind.CODE:
+        click.echo(f"\n{line.text}")
+        return
+    if line.is_first_difference:
+        click.secho("  -- the runs part here --", bold=True)
     indent = "" if line.kind in (Kind.PART, Kind.WHY) else "  "
     columns = min(shutil.get_terminal_size().columns, _MAX_COLUMNS)
     text = textwrap.fill(line.text, columns, initial_indent=indent, subsequent_indent=indent, break_on_hyphens=False)
     colour = {Kind.WRONG: "red", Kind.RIGHT: "green"}.get(line.kind)
     click.secho(text if indent else f"\n{text}", fg=colour, bold=line.kind is Kind.PART)
+
+
+def _show_logs(logs: Mapping[str, Sequence["Row"]]) -> None:
+    """Print each log. Hosts with the same entries share one."""
+    hosts_by_rows: dict[tuple[Row, ...], list[str]] = {}
+    for host, entries in logs.items():
+        hosts_by_rows.setdefault(tuple(entries), []).append(host)
+    for rows, hosts in hosts_by_rows.items():
+        heading = f"log of {', '.join(hosts)}"
+        for row in rows:
+            entry = f"#{row.index:<3} term {row.term}  {f'{row.kind} {row.text}':15}{row.state}"
+            colour = {"uncommitted": "yellow", "replaced": "red"}.get(row.state)
+            click.echo(f"    {heading:19}{click.style(entry, fg=colour)}")
+            heading = ""

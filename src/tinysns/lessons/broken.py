@@ -7,10 +7,12 @@ Each variant replaces methods of the real code in this process, and then runs it
 
 import asyncio
 import contextlib
+import inspect
 import random
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import Any
 
 import tinysns.runtime.grpc_defaults  # noqa: F401  # before gRPC
 
@@ -43,7 +45,7 @@ _list, _follow, _hold = SnsService.list, Ledger._follow, HeldPosts.add
 
 def _answer_before_quorum(self: Replica, command: Command) -> "asyncio.Future[Answer]":
     """Acknowledge a post as soon as it is on its way to the log."""
-    stored = _submit(self, command)
+    stored = _submit(self, command)  # done only when a quorum has it
     return _acknowledged(self) if isinstance(command.write, Post) else stored
 
 
@@ -54,17 +56,16 @@ def _ignore_number(self: Replica, command: Command) -> "asyncio.Future[Answer]":
     return _submit(self, command)
 
 
-def _ignore_cursor(
-    self: Timeline, sources: Sources, request: TimelineRequest, proof: bytes, on_news: Callable[[], None]
-) -> None:
+def _ignore_cursor(self: Timeline, sources: Sources, request: TimelineRequest, *rest: Any) -> None:
     """Start a timeline with the newest post, wherever its client has stopped."""
     if request.after_position:
         request.after_position, request.newest = 0, 1
-    _start_timeline(self, sources, request, proof, on_news)
+    _start_timeline(self, sources, request, *rest)
 
 
 async def _read_unconfirmed(self: Replica) -> None:
     """Let a read use this master's database without asking a quorum."""
+    return  # the real method waits here until a quorum has confirmed the leader
 
 
 def _acknowledged(replica: Replica) -> "asyncio.Future[Answer]":
@@ -143,6 +144,14 @@ _VARIANTS: dict[str, Sequence[tuple[type, str, Callable[..., object]]]] = {
     ],
     "slave": [(HeldPosts, "add", _drop_course_post)],
 }
+
+
+def source_of(lesson: str) -> str:
+    """Return the code that switches the rule of this lesson off."""
+    [(owner, method, replacement)] = _VARIANTS[lesson]
+    heading = f"# Without the rule, this replaces {owner.__name__}.{method} (lessons/broken.py):"
+    return f"{heading}\n{inspect.getsource(replacement).rstrip()}"
+
 
 if __name__ == "__main__":
     variant = sys.argv.pop(1)

@@ -12,13 +12,10 @@ from tinysns.wire.v1 import master_pb2
 
 @dataclass(frozen=True, slots=True)
 class Lesson:
-    """`kept_by`: the file below src/tinysns and the method that keep the rule."""
-
     question: str
     rule: str
     steps: Callable[[Scene], Awaitable[None]]
     why: str
-    kept_by: tuple[str, str]
 
 
 async def _kill_leader_that_alone_has_the_post(scene: Scene) -> None:
@@ -26,24 +23,32 @@ async def _kill_leader_that_alone_has_the_post(scene: Scene) -> None:
     scene.cut_off_leader()
     scene.say(f"The network between {LEADER} and the standbys is cut.")
     posting = scene.start_post()
-    await scene.status(LEADER, lambda status: status.last_index > before.last_index)
+    await scene.logs.wait_for_post(LEADER)
     if not await is_answered(posting):
         scene.say(f"{LEADER} has it in its log, and does not answer.")
+    await scene.draw_logs()
     scene.kill_leader()
     await _let_client_retry(scene, posting)
+    await scene.logs.wait_until_equal(*STANDBYS, after_term=before.term)
+    scene.cluster.revive_host(LEADER)
+    await scene.logs.wait_until_equal(LEADER, *STANDBYS)
+    scene.say(f"{LEADER} returns, and takes over the log of the new leader.")
+    await scene.draw_logs()
     await scene.read_all()
 
 
 async def _kill_leader_before_its_answer(scene: Scene) -> None:
-    before = await scene.status(LEADER)
     scene.cut_off_leader(is_one_way=True)
     scene.say(f"The network drops all messages from the standbys to {LEADER}.")
     posting = scene.start_post()
-    for standby in STANDBYS:
-        await scene.status(standby, lambda status: status.last_index > before.last_index)
+    for host in (LEADER, *STANDBYS):
+        await scene.logs.wait_for_post(host)
     scene.say(f"All three hosts have it in their logs. {LEADER} does not know that, and cannot answer.")
+    await scene.draw_logs()
     scene.kill_leader()
     await _let_client_retry(scene, posting)
+    await scene.logs.wait_until_equal(*STANDBYS)
+    await scene.draw_logs()
     await scene.read_all()
 
 
@@ -58,10 +63,13 @@ async def _post_while_bob_is_away(scene: Scene) -> None:
     async with bob.timeline(BOB, newest=1) as timeline:
         await scene.post()
         scene.receive(f"{BOB} has his timeline open on {LEADER}, and receives", [await anext(timeline)])
+        await scene.logs.wait_until_equal(LEADER, *STANDBYS)
         scene.kill_leader()
     # An open timeline would resume at once. This one must be away during both posts.
     await scene.post()
     await scene.post()
+    await scene.logs.wait_until_equal(*STANDBYS)
+    await scene.draw_logs()
     async with bob.timeline(BOB, timeline.cursor) as timeline:
         posts = [await anext(timeline)]
         while not posts[-1].text.endswith("/3"):
@@ -72,6 +80,7 @@ async def _post_while_bob_is_away(scene: Scene) -> None:
 async def _read_from_replaced_leader(scene: Scene) -> None:
     bob = await scene.client(LEADER)
     await scene.post()
+    await scene.logs.wait_until_equal(LEADER, *STANDBYS)
     scene.cut_off_leader()
     scene.say(f"The network between {LEADER} and the standbys is cut.")
     new = await scene.new_leader()
@@ -80,6 +89,8 @@ async def _read_from_replaced_leader(scene: Scene) -> None:
     still = f" {LEADER} still calls itself leader, in term {of_old.term}." if of_old.role == master_pb2.LEADER else ""
     scene.say(f"{new} is elected for term {of_new.term}.{still}")
     await scene.post()
+    await scene.logs.wait_until_equal(*STANDBYS)
+    await scene.draw_logs()
     scene.say(f"{BOB} opens his timeline on {LEADER}.")
     reading = scene.start(_first_posts(bob, scene.cluster.masters[LEADER]))
     await scene.status(LEADER, lambda status: status.open_streams or reading.done())
@@ -103,7 +114,6 @@ LESSONS = {
         "A post that only the leader has is lost with the leader. Any two quorums share a host, and that host votes"
         " only for a candidate that has the post. So the acknowledgement waits for a quorum, and until then the client"
         " keeps the post.",
-        ("replication/replica.py", "Replica.submit"),
     ),
     "numbers": Lesson(
         "Why number each write?",
@@ -112,7 +122,6 @@ LESSONS = {
         "A client without an answer cannot know whether its post is stored, so it must send it again. Each write has a"
         " session and a number, and all masters record which numbers they have applied. They answer a repeated write"
         " from that record, and store nothing.",
-        ("storage/sessions.py", "Sessions.recall"),
     ),
     "cursor": Lesson(
         "Why does a timeline need a cursor?",
@@ -121,7 +130,6 @@ LESSONS = {
         "Others go on posting while a client changes its master, and the next master cannot know what the client has."
         " A post has the same position on all masters. So the client sends the position of its last post, the cursor,"
         " and the timeline continues after it.",
-        ("service/progress.py", "Progress.of_request"),
     ),
     "reads": Lesson(
         "Why can't a leader just answer a read?",
@@ -130,7 +138,6 @@ LESSONS = {
         "A leader that is cut off does not notice at once that it was replaced; this lesson lengthens that moment. The"
         " post is stored, but the old leader's answer lacks it. So a quorum must confirm the leader before each read:"
         " no answer is better than an old one.",
-        ("replication/replica.py", "Replica.read_barrier"),
     ),
 }
 """By name, which is also that of the broken variant."""

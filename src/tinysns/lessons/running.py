@@ -1,23 +1,25 @@
 """Run a lesson twice, each time on a new cluster of its own, and report what happens line by line."""
 
 import asyncio
+import re
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import AsyncExitStack, contextmanager
-from dataclasses import dataclass
-from enum import StrEnum, auto
+from dataclasses import replace
 from pathlib import Path
 
 import uvloop
 
-from chaos.checks.delivery import Delivered
 from tinysns.client import SnsError
+from tinysns.lessons.broken import source_of
 from tinysns.lessons.catalog import LESSONS, Lesson
+from tinysns.lessons.lines import Kind, Line
 from tinysns.lessons.scene import LEADER, STANDBYS, Scene
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.runtime.errors import CannotStart
 
+_BY_CHANCE = re.compile("|".join((*STANDBYS, r"term \d+")))  # either standby can win, in any term
 _PART_SECONDS = 300  # it takes about five on an idle machine
 # With the usual timeouts, a busy machine could replace the leader before the lesson does. A leader that is cut off
 # would also step down before a call reaches it.
@@ -27,24 +29,9 @@ _SETTINGS = {
 }
 
 
-class Kind(StrEnum):
-    PART = auto()  # the heading of one of the two runs
-    STEP = auto()
-    WRONG = auto()  # a finding of the checker
-    RIGHT = auto()  # it has none
-    WHY = auto()
-    FAILED = auto()  # the lesson could not run
-
-
-@dataclass(frozen=True, slots=True)
-class Line:
-    kind: Kind
-    text: str
-
-
 def run(name: str, show: Callable[[Line], object]) -> None:
     """Run the lesson with this name. Its last line is of the kind WHY or FAILED."""
-    uvloop.run(_run(name, show))
+    uvloop.run(_run(name, _Comparison(show).show))
 
 
 async def _run(name: str, show: Callable[[Line], object]) -> None:
@@ -57,9 +44,9 @@ async def _run(name: str, show: Callable[[Line], object]) -> None:
     except (CannotStart, SnsError, OSError) as e:  # including TimeoutError
         show(Line(Kind.FAILED, f"the lesson cannot go on: {str(e) or 'a step takes too long; run it again'}"))
         return
-    file, method = lesson.kept_by
     if is_wrong_without and not is_wrong_with:
-        show(Line(Kind.WHY, f"{lesson.why} The rule is in {method}, in src/tinysns/{file}."))
+        show(Line(Kind.CODE, source_of(name)))
+        show(Line(Kind.WHY, lesson.why))
     else:
         show(Line(Kind.FAILED, "this result is unexpected, please report it with the steps above"))
 
@@ -69,13 +56,33 @@ async def _run_part(heading: str, lesson: Lesson, master: tuple[str, ...], show:
     show(Line(Kind.PART, heading))
     with _cluster(master) as cluster:
         async with asyncio.timeout(_PART_SECONDS), AsyncExitStack() as stack:
-            scene = Scene(cluster, stack, lambda text: show(Line(Kind.STEP, text)))
+            scene = Scene(cluster, stack, show)
             await scene.begin()
             await lesson.steps(scene)
-    delivered = scene.check()
-    for line in _verdict(delivered):
-        show(line)
-    return bool(delivered.wrong)
+    findings = [*scene.findings()]
+    for finding in findings:
+        show(Line(Kind.WRONG, f"The checker finds {finding}."))
+    if not findings:
+        show(Line(Kind.RIGHT, "The checker finds nothing wrong: bob has each acknowledged post once, and in order."))
+    return bool(findings)
+
+
+class _Comparison:
+    """Passes the lines of both runs on, and marks the first step in which they differ."""
+
+    def __init__(self, show: Callable[[Line], object]) -> None:
+        self._show = show
+        self._runs: list[list[str]] = []
+
+    def show(self, line: Line) -> None:
+        if line.kind is Kind.PART:
+            self._runs.append([])
+        elif line.kind is Kind.STEP:
+            first, this = self._runs[0], self._runs[-1]
+            was_equal = this == first[: len(this)]
+            this.append(_BY_CHANCE.sub("", line.text))
+            line = replace(line, is_first_difference=was_equal and this != first[: len(this)])
+        self._show(line)
 
 
 @contextmanager
@@ -93,12 +100,3 @@ def _cluster(master: tuple[str, ...]) -> Iterator[LocalCluster]:
                     cluster.kill_host(name)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
-
-
-def _verdict(delivered: Delivered) -> Iterator[Line]:
-    for kind, findings in delivered.wrong.items():
-        for finding in findings:
-            word = "missing" if kind == "lost" else kind  # a master may still have it
-            yield Line(Kind.WRONG, f'The checker finds "{finding.text}" {word}: {finding.sentence}.')
-    if not delivered.wrong:
-        yield Line(Kind.RIGHT, "The checker finds nothing wrong: bob has each acknowledged post once, and in order.")

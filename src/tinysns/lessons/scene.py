@@ -5,14 +5,16 @@ Each step waits for the state that the next one needs, so a busy machine changes
 
 import asyncio
 import time
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Sequence
 from contextlib import AsyncExitStack
 from typing import Any, TypeVar
 
-from chaos.checks.delivery import Delivered, check_delivery
-from chaos.history import Delivery, ReceiverHistory, Result, Write, WriterHistory
+from chaos.checks.delivery import check_delivery
+from chaos.history import Delivery, ReceiverHistory, Result, Write, WriterHistory, number_of
 from tinysns.client import Client, Limits, Session, TimelinePost
 from tinysns.client.waits import ignore_wait
+from tinysns.lessons.lines import Kind, Line
+from tinysns.lessons.scene_logs import SceneLogs
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators.status import transfer_leadership
 from tinysns.runtime.tasks import cancel
@@ -28,10 +30,10 @@ _ANSWER_SECONDS = 1.0  # for a master that has a call, and needs no other host f
 
 
 class Scene:
-    """`say` gets a sentence for each step. Clients and calls end with `stack`. Start with `begin`."""
+    """`show` gets a line for each step. Clients and calls end with `stack`. Start with `begin`."""
 
-    def __init__(self, cluster: LocalCluster, stack: AsyncExitStack, say: Callable[[str], object]) -> None:
-        self.cluster, self._stack, self.say = cluster, stack, say
+    def __init__(self, cluster: LocalCluster, stack: AsyncExitStack, show: Callable[[Line], object]) -> None:
+        self.cluster, self._stack, self._show = cluster, stack, show
         self._writes: list[Write] = []
         self._received: list[Delivery] = []
 
@@ -43,7 +45,17 @@ class Scene:
         await self.connect_ann(LEADER)
         await self._ann.login(BOB)
         await self._ann.follow(BOB, ANN)
+        to_master, enter = self.cluster.to_master, self._stack.enter_async_context
+        channels = {host: await enter(to_master(address)) for host, address in self.cluster.masters.items()}
+        self.logs = SceneLogs(channels, (await self.status(LEADER)).last_index)
+        await self.logs.wait_until_equal(LEADER, *STANDBYS)
         self.say(f"{LEADER} leads, and {' and '.join(STANDBYS)} are standbys. {BOB} follows {ANN}.")
+
+    def say(self, step: str) -> None:
+        self._show(Line(Kind.STEP, step))
+
+    async def draw_logs(self) -> None:
+        self._show(Line(Kind.LOGS, "", await self.logs.read([write.text for write in self._writes])))
 
     async def client(self, host: str) -> Client:
         """Return a new client that uses the router of this host, once the router sends it to this host's master."""
@@ -122,10 +134,25 @@ class Scene:
         self.cluster.cuts.remove_all()
         self.say(f"{LEADER} is killed.")
 
-    def check(self) -> Delivered:
-        """Compare ann's acknowledgements with bob's posts, as a chaos run does."""
+    def findings(self) -> Iterator[str]:
+        """Compare ann's acknowledgements with bob's posts, as a chaos run does. Yield a sentence for each finding."""
         writer = WriterHistory(ANN, ANN, self._writes, ended=True)
-        return check_delivery([writer], [ReceiverHistory(BOB, self._received, ended=True)])
+        delivered = check_delivery([writer], [ReceiverHistory(BOB, self._received, ended=True)])
+        for kind, findings in delivered.wrong.items():
+            for text in dict.fromkeys(finding.text for finding in findings):
+                if kind == "lost":
+                    yield self._explain_missing(text)
+                elif kind == "duplicated":
+                    yield f'a duplicated post: {ANN} wrote "{text}" once, and {BOB} received it more than once'
+                else:
+                    yield f'"{text}" {kind}'
+
+    def _explain_missing(self, text: str) -> str:
+        if not self.logs.is_committed(text):
+            return f'a lost post: "{text}" was acknowledged, but no log has it'
+        if any(number_of(post.text) > number_of(text) for post in self._received):
+            return f'a skipped post: "{text}" is committed, but {BOB}\'s timeline left it out'
+        return f'a stale read: "{text}" is committed and safe, but {BOB} got an answer from before it'
 
 
 async def is_answered(call: "asyncio.Task[T]") -> bool:

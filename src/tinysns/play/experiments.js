@@ -31,7 +31,7 @@ const EXPERIMENTS = {
 
   "try-cut": ({cluster: {hosts, leader}}) => {
     if (hosts.some(host => host.is_cut_off)) return {label: "Reconnect all hosts", action: () => send("reconnect", {}), undoes: true};
-    return {label: "Cut off the leader", action: leader && (() => send("cut", {hosts: [leader], post: "sent during the cut"}))};
+    return {label: "Cut off the leader", action: leader && (() => cutOff(leader))};
   },
 
   // Only for an even number of voters: otherwise, one side would have a quorum.
@@ -49,6 +49,11 @@ const EXPERIMENTS = {
 };
 
 let crowdWantsPost = false;
+
+// A leader steps down before a person can post. So the post goes with the order, and still reaches its log.
+function cutOff(host) {
+  return send("cut", {hosts: [host], post: host === view.cluster.leader ? "sent during the cut" : ""});
+}
 
 async function inOrder(...orders) {
   for (const order of orders) {

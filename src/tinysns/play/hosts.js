@@ -72,7 +72,7 @@ function showNetwork(row, {name, on, cut_from, is_cut_off}, hosts) {
   setText(text, on ? `reaches ${cut_from.length ? reached.join(" ") || "none" : "all"}` : "network");
   setText(button, is_cut_off ? "join" : "cut");
   button.title = button.ariaLabel = is_cut_off ? `Reconnect ${name}` : `Cut ${name} off from the other hosts`;
-  setAction(button, () => is_cut_off ? send("reconnect", {host: name}) : send("cut", {hosts: [name]}));
+  setAction(button, () => is_cut_off ? send("reconnect", {host: name}) : cutOff(name));
 }
 
 function processRow(host, kind, canChange) {

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 import msgspec
 
 from tinysns.lessons.catalog import LESSONS
-from tinysns.lessons.running import Kind, Line
+from tinysns.lessons.lines import Kind, Line
 from tinysns.runtime.tasks import readable
 
 QUESTIONS = {name: (lesson.question, lesson.rule) for name, lesson in LESSONS.items()}

@@ -21,16 +21,25 @@ function showLessons({questions, lesson}) {
 function showLines({lines, is_running}, rule) {
   setText($("rule"), rule);
   const parts = [];
-  for (const {kind, text} of lines) {
+  for (const {kind, text, logs, is_first_difference} of lines) {
     if (kind === "part") parts.push([make("h3", text), make("ol")]);
-    else if (["step", "wrong", "right"].includes(kind)) parts.at(-1)[1].append(make("li", text, {className: kind}));
+    if (!["step", "logs", "wrong", "right"].includes(kind)) continue;
+    const item = parts.at(-1)[1].appendChild(make("li", text, {className: kind}));
+    item.append(...Object.entries(logs).map(([host, rows]) => logTable(host, rows, `log of ${host}`)));
+    if (is_first_difference) markDifference(parts.map(([, list]) => list.querySelectorAll(".step")));
   }
   $("parts").replaceChildren(...parts.map(part => {
     const section = make("section");
     section.append(...part);
     return section;
   }));
+  setText($("broken"), lines.find(line => line.kind === "code")?.text ?? "");
   const last = lines.at(-1), isStarting = !last || last.kind === "part";
   $("why").className = is_running ? "" : last.kind;
   setText($("why"), !is_running ? last.text : isStarting ? "Starting three hosts …" : "Running …");
+}
+
+// Marks the last step of the second run, and the step of the first run that has the same number.
+function markDifference([first, second]) {
+  for (const steps of [first, second]) steps[second.length - 1]?.append(" ", make("mark", "◆ the runs part here"));
 }

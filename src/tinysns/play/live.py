@@ -8,9 +8,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from tinysns.client import Client
+from tinysns.lessons.log_tail import Row
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.play.crowd import Crowd
 from tinysns.play.lesson import QUESTIONS, ShownLesson
+from tinysns.play.logs import Logs
 from tinysns.play.observer import Impossible, Observer
 from tinysns.play.slow_motion import Failover, Moment, Outage, StepKind, failover, last_outage
 from tinysns.play.state import Overview, overview
@@ -47,6 +49,7 @@ class Traffic:
     crowd: Crowd | None
     lesson: ShownLesson | None  # the last one
     questions: Mapping[str, tuple[str, str]]
+    logs: Mapping[str, Sequence[Row]]  # by host
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +72,7 @@ class Live:
         self._outage: Outage | None = None
         self._crowd: tuple[Crowd, asyncio.Task[None]] | None = None
         self._lesson: ShownLesson | None = None
+        self._logs = Logs(cluster, tasks)
         self.observer = Observer(cluster, tasks, self._on_change, self._on_fault)
         self.users = Users(client, tasks, self._on_change)
         self.failover: Failover | None = None
@@ -90,7 +94,10 @@ class Live:
         writes = [write for write in users.writes if write.number > after_write]
         crowd = self._crowd[0] if self._crowd else None
         posts, faults = [*users.posts], [*self._faults]
-        traffic = Traffic(posts, users.waiting, writes, users.waiting_since, faults, crowd, self._lesson, QUESTIONS)
+        logs = self._logs.rows([post.text for post in (*posts, *users.waiting)])
+        traffic = Traffic(
+            posts, users.waiting, writes, users.waiting_since, faults, crowd, self._lesson, QUESTIONS, logs
+        )
         cluster = overview([*self.observer.hosts.values()], len(self._cluster.voters))
         return PageState(time.time(), cluster, self.failover, [*users.problems.values()], traffic)
 
@@ -123,6 +130,7 @@ class Live:
     async def _refresh(self) -> None:
         while True:
             if self.pages:
+                self._logs.refresh()
                 self.observer.refresh()
             await asyncio.sleep(_REFRESH_SECONDS)
 
@@ -137,6 +145,7 @@ class Live:
 
     def _on_fault(self, fault: Moment, kind: str) -> None:
         self._faults.append(Fault(fault.at, fault.what, fault.host, kind))
+        self._logs.drop_replaced()
         self._tasks.start("write after a fault", self.users.probe())
 
     def _update_failover(self) -> None:

@@ -37,6 +37,7 @@ function show(next) {
   if (!traffic) return;
   aheadSeconds = view.now - Date.now() / 1000;
   writes.push(...traffic.writes);
+  showLogs(view);
   showExperiments(view);
   showPosts(traffic);
   showCrowd(view);

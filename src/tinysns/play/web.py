@@ -31,7 +31,7 @@ from tinysns.play.remote_cluster import RemoteCluster
 
 T = TypeVar("T", bound="_Order")
 
-_SCRIPTS = ("elements.js", "hosts.js", "experiments.js", "traffic.js", "replay.js", "lessons.js", "page.js")
+_SCRIPTS = ("elements.js", "hosts.js", "logs.js", "experiments.js", "traffic.js", "replay.js", "lessons.js", "page.js")
 _LOCAL = ("127.0.0.1", "localhost")  # with any port: it can be another one at the near end of an SSH tunnel
 _NOTHING_SAVED = '<script type="application/json" id="saved">null</script>'
 _MAX_BODY_BYTES = 1024 * 1024
