@@ -192,7 +192,7 @@ def test_a_post_stays_uncommitted_on_a_cut_off_leader_and_is_replaced_at_its_ret
     page.see("#log-story", f"{leader} has a post in entry {index}")
     look("uncommitted")
     page.click(f"{card(leader)} .cut")
-    page.see("#log-story", f"{leader} has replaced")
+    page.see("#log-story", f"{leader} has replaced entry {index}")
     wait_for_probes()
     assert page.texts(f"{card(leader)} .replaced td")[:3] == [index, term, content]
     page.see(f"{card(leader)} .replaced + .committed td:first-child", f"^{index}$")
@@ -229,11 +229,11 @@ def test_readers_do_not_count_for_the_side_of_a_cut(playground: Playground, page
     ("name", "finding", "difference"),
     [
         ("quorum", 'lost post: "hello/1"', "h2 acknowledges it"),
-        ("numbers", 'duplicated post: ann wrote "hello/1"', "bob reads his"),
+        ("numbers", 'duplicated post: ann wrote "hello/1"', "counts as a new post"),
         ("cursor", 'skipped post: "hello/2"', "on another host"),
         ("reads", 'stale read: "hello/2"', "h2 answers"),
     ],
-    ids=lambda value: value if str(value).isalpha() else "",
+    ids=["quorum", "numbers", "cursor", "reads"],
 )
 def test_a_lesson_has_its_anomaly_only_without_the_rule(
     page: Visitor, look: Look, name: str, finding: str, difference: str

@@ -48,6 +48,10 @@ async def _kill_leader_before_its_answer(scene: Scene) -> None:
     scene.kill_leader()
     await _let_client_retry(scene, posting)
     await scene.logs.wait_until_equal(*STANDBYS)
+    if await scene.logs.count_posts(STANDBYS[0]) > 1:
+        scene.say("The second copy counts as a new post.")
+    else:
+        scene.say("The second copy has a known number, and no effect.")
     await scene.draw_logs()
     await scene.read_all()
 

@@ -16,7 +16,7 @@ from tinysns.wire.v1.master_pb2 import EntrySummary, LogPage, LogRequest
 
 MAX_ROWS = 5
 _MAX_REPLACED_ROWS = 2
-_KEPT_ENTRIES = 50  # to recognize a retry
+MAX_KEPT_ENTRIES = 50  # to recognize a retry
 _SHOWN_CHARACTERS = 60
 _ANSWER_SECONDS = 10.0
 
@@ -67,22 +67,22 @@ class LogTail:
         self._uncommitted = [entry for entry in entries if not entry.committed]
         if committed := [entry for entry in entries if entry.committed]:
             self.after_index = committed[-1].index
-            self._committed = self._select(self._committed + committed, _KEPT_ENTRIES)
+            self._committed = self._select(self._committed + committed, MAX_KEPT_ENTRIES)
         # Under load, skip to the end. Probes are read in full, because a post may be among them.
         if 2 * sum(entry.kind != PROBE_KIND for entry in committed) > len(entries):
-            self.after_index = max(self.after_index, page.last_index - _KEPT_ENTRIES)
+            self.after_index = max(self.after_index, page.last_index - MAX_KEPT_ENTRIES)
 
     def drop_replaced(self) -> None:
         """Free the rows of replaced entries, which stay in sight until this call."""
         self._replaced = []
 
-    def rows(self, known_texts: Iterable[str]) -> list[Row]:
-        """Return at most MAX_ROWS, oldest first. A replaced entry comes before the one that has taken its index."""
+    def rows(self, known_texts: Iterable[str], limit: int = MAX_ROWS) -> list[Row]:
+        """Return the last rows, oldest first. A replaced entry comes before the one that has taken its index."""
         texts = {short_hash(text): text[:_SHOWN_CHARACTERS] for text in known_texts}
         entries = self._committed + self._uncommitted
         rows = [_row(entry, EntryState.REPLACED, entry.kind, texts) for entry in self._replaced]
         first_indexes = {entry.write_hash: entry.index for entry in reversed(entries) if entry.write_hash}
-        for entry in self._select(entries, MAX_ROWS - len(rows)):
+        for entry in self._select(entries, limit - len(rows)):
             state = EntryState.COMMITTED if entry.committed else EntryState.UNCOMMITTED
             is_retry = first_indexes.get(entry.write_hash, entry.index) < entry.index
             rows.append(_row(entry, state, "retry" if is_retry else entry.kind, texts))

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 
 import grpc
 
-from tinysns.lessons.log_tail import EntryState, LogTail, Row
+from tinysns.lessons.log_tail import MAX_KEPT_ENTRIES, EntryState, LogTail, Row
 from tinysns.local.local_cluster import until
 
 
@@ -21,11 +21,13 @@ class SceneLogs:
             await self._read(host)
         return {host: tail.rows(known_texts) for host, tail in self._tails.items()}
 
-    async def wait_for_post(self, host: str) -> None:
-        async def has_post() -> bool:
-            return any(row.kind == "post" for row in await self._read(host))
+    async def count_posts(self, host: str) -> int:
+        """Return the number of posts in a log, without retries."""
+        await self._read(host)
+        return sum(row.kind == "post" for row in self._tails[host].rows((), MAX_KEPT_ENTRIES))
 
-        await until(has_post, f"{host} has the post in its log")
+    async def wait_for_post(self, host: str) -> None:
+        await until(lambda: self.count_posts(host), f"{host} has the post in its log")
 
     async def wait_until_equal(self, *hosts: str, after_term: int = 0) -> None:
         """Wait until the logs of these hosts end with the same committed entry, of a term after this one."""
@@ -39,7 +41,7 @@ class SceneLogs:
 
     def is_committed(self, text: str) -> bool:
         """Return whether the last read has found this post committed on any host."""
-        rows = (row for tail in self._tails.values() for row in tail.rows([text]))
+        rows = (row for tail in self._tails.values() for row in tail.rows([text], MAX_KEPT_ENTRIES))
         return any(row.text == text and row.state is EntryState.COMMITTED for row in rows)
 
     async def _read(self, host: str) -> list[Row]:

@@ -47,7 +47,7 @@ function logStory(logs, {hosts}) {
   for (const {name, is_cut_off} of hosts) {
     const stuck = is_cut_off && postOn(name, "uncommitted"), replaced = postOn(name, "replaced");
     if (stuck) return `${name} has a post in entry ${stuck.index}, but cannot commit it without a quorum. End the cut, and watch that entry.`;
-    if (replaced) return `${name} has replaced its uncommitted entry ${replaced.index} with that of a newer leader. The client had kept the post.`;
+    if (replaced) return `${name} has replaced entry ${replaced.index} with that of a newer leader. The post was sent again, and counts only once.`;
   }
   return "";
 }
