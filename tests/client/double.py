@@ -142,6 +142,9 @@ class _Feed:
             self.close(number)
         return number, news
 
+    def more(self) -> list[tuple[int, object]]:
+        return []
+
     async def _serve(self, number: int, request: sns_pb2.TimelineRequest) -> None:
         try:
             async for posts in self._master.posts_of(request):

@@ -38,7 +38,7 @@ def arrived(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
     def record(stream: TimelineStream, news: TimelineNews) -> None:
         receive(stream, news)
-        texts.extend(post.text for post in Posts.FromString(news.posts).posts)
+        texts.extend(post.text for one in (news, *news.more) for post in Posts.FromString(one.posts).posts)
 
     monkeypatch.setattr(TimelineStream, "_received", record)
     return texts

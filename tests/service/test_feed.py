@@ -62,3 +62,36 @@ async def test_heartbeats_that_fill_a_stream_take_turns_with_posts(master: Membe
             texts += await next_texts(feed)
             await asyncio.sleep(0.05)  # the stream is so slow that the next heartbeat is always due
         assert texts == ["hello"]
+
+
+async def open_live(feed: Feed, *users: str) -> None:
+    for number, user in enumerate(users):
+        feed.open(number, TimelineRequest(user=user), b"")
+    await until(lambda: has_caught_up(feed))
+    for _ in users:
+        await feed.next()
+
+
+async def test_a_short_post_does_not_share_its_message_with_a_long_one(master: Member) -> None:
+    await master.follow("ann", "follower")
+    with master.services.timelines.feed(None) as feed:
+        await open_live(feed, "follower", "ann")
+        await master.post("ann", "short")
+        await master.post("follower", "x" * 10_000)
+        assert await next_texts(feed) == ["short"]
+        assert feed.more() == []
+        await master.post("ann", "later")
+        assert await next_texts(feed) == ["x" * 10_000]
+        assert feed.more() == []
+
+
+async def test_the_budget_counts_all_of_a_shared_message(master: Member) -> None:
+    budget = master.hub.budget
+    with master.services.timelines.feed(None) as feed:
+        await open_live(feed, *["follower"] * 3)
+        await master.post("ann", "hello")
+        await feed.next()
+        first_bytes = budget.held_bytes
+        assert len(feed.more()) == 2
+        assert budget.held_bytes == 3 * first_bytes > 0
+    assert budget.held_bytes == budget.queued_bytes == 0

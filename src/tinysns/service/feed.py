@@ -39,6 +39,10 @@ MAX_TIMELINES = 100_000
 MAX_STREAM_TIMELINES = 50_000
 MAX_BACKLOG_POSTS = 50  # a request for more is rejected: a backlog is one message, however long its posts are
 _MESSAGE_COPIES = 2  # while a stream takes a message: ours, and that of gRPC
+# News share a message only up to this part of its limit, because the first of them waits until the last has arrived.
+# After a pause, that is 0.13 s at 256 kbit/s. On a fast line, it is a few milliseconds of work for each side.
+_SHARED_PART = 1 / 4
+_MIN_NEWS_BYTES = 96  # the weight of news without items
 _MIN_HEARTBEAT_MS = 20  # with shorter intervals, hundreds of streams would take most of a master's time
 
 
@@ -127,37 +131,65 @@ class Feed:
                 self._woken.clear()
                 await self._woken.wait()
                 continue
-            number, _ = self._ready.popitem(last=False)
-            opened = self._open[number]
-            news = opened.timeline.pull()
-            if news is None and opened.is_heartbeat_due and not opened.timeline.is_behind:
-                news = Delivery()  # clients take a heartbeat for the end of the stored posts
-            if news is not None:
-                self._note(number, opened, news)
+            number = next(iter(self._ready))
+            if (news := self._pull(number, self._sources.message_limit_bytes)) is not None:
+                if isinstance(news, Delivery):
+                    self._add_to_message(news.weight_bytes)
                 return number, news
         return self._put.popleft()
 
-    def _note(self, number: int, opened: _Open, news: News) -> None:
-        if isinstance(news, Ended):
-            return self.close(number)
-        if isinstance(news, Delivery):
-            self._shared.counters.posts_delivered += sum([len(batch.posts) for batch in news.batches])
-            weight_bytes = sum([item.weight_bytes for item in news.items])
-            self._sources.size.note_sent(weight_bytes)
-            self._count_sending(_MESSAGE_COPIES * weight_bytes)
+    def more(self) -> list[tuple[int, News]]:
+        """Return the news that are ready, as far as they fit into one message with the last result of `next`."""
+        if not self._ready:
+            return []
+        room_bytes = int(_SHARED_PART * self._sources.message_limit_bytes) - self._sending_bytes // _MESSAGE_COPIES
+        taken = []
+        taken_bytes = 0
+        while self._ready:
+            number = next(iter(self._ready))
+            weight_bytes = max(self._open[number].timeline.next_weight_bytes, _MIN_NEWS_BYTES)
+            if taken_bytes + weight_bytes > room_bytes:
+                break  # it keeps its turn
+            if (news := self._pull(number, weight_bytes)) is not None:
+                taken.append((number, news))
+                taken_bytes += weight_bytes
+        self._add_to_message(taken_bytes)
+        return taken
+
+    def _pull(self, number: int, max_bytes: int) -> News | None:
+        """Give a ready timeline its turn."""
+        del self._ready[number]
+        opened = self._open[number]
+        news = opened.timeline.pull(max_bytes)
+        if news is None:
+            if not opened.is_heartbeat_due or opened.timeline.is_behind:
+                return None  # clients would take a heartbeat for the end of the stored posts
+            news = Delivery()
+        elif isinstance(news, Delivery):
+            for batch in news.batches:
+                self._shared.counters.posts_delivered += len(batch.posts)
+        elif isinstance(news, Ended):
+            self.close(number)
+            return news
         if opened.timeline.has_news:
             self._ready[number] = None
         if opened.heartbeat is not None:
             opened.is_heartbeat_due = False
             opened.heartbeat.set(opened.heartbeat_seconds)
+        return news
+
+    def _add_to_message(self, weight_bytes: int) -> None:
+        self._sources.size.note_sent(weight_bytes)
+        self._count_sending(self._sending_bytes + _MESSAGE_COPIES * weight_bytes)
 
     def _count_sending(self, size_bytes: int) -> None:
         self._shared.hub.budget.held_bytes += size_bytes - self._sending_bytes
         self._sending_bytes = size_bytes
 
     def _wake(self, number: int) -> None:
+        if not self._ready:
+            self._shared.waker.wake(self._woken)
         self._ready[number] = None
-        self._shared.waker.wake(self._woken)
 
     def _beat(self, number: int) -> None:
         self._open[number].is_heartbeat_due = True

@@ -27,6 +27,10 @@ class Delivery(NamedTuple):
     def items(self) -> Sequence[Batch | Deleted]:
         return [*self.deleted, *self.batches] if self.deleted else self.batches
 
+    @property
+    def weight_bytes(self) -> int:
+        return sum([item.weight_bytes for item in self.items])
+
     def serialised(self) -> bytes:
         parts = [item.native for item in self.items]
         if self.cursor or self.caught_up or self.end_position or self.deletions_cursor:

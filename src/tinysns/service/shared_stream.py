@@ -1,6 +1,10 @@
 """`Timelines` in sns.proto: many timelines on one stream. The library and the routers read all timelines this way.
 
 An idle gRPC call needs 20 KiB at each end, and its heartbeats would cost more than its posts.
+
+A message costs several times as much as a short post in it. So the news that are ready share a message, if the client
+asks for that. No news wait for further ones. A post is repeated for each of its timelines: otherwise, the buffers on
+the way could hold minutes of work for a slow client.
 """
 
 import asyncio
@@ -30,6 +34,7 @@ class SharedStream:
         self._context, self._feed = context, feed
         self._beating, self._cluster_clients = timelines.beating, timelines.cluster_clients
         self._wants_heartbeats = False
+        self._wants_shared_messages = False
         self._heartbeat = Alarm(partial(feed.put, _STREAM, Delivery()))
         self._beat_at = self._replan_at = 0.0
         self._end_sent = asyncio.Event()
@@ -68,9 +73,18 @@ class SharedStream:
             else:
                 self._beating.pop(self._feed, None)
                 continue
+            if self._wants_shared_messages and number != _STREAM:
+                self._add_more(message)
             if self._feed in self._beating:
                 message.heartbeat_ms = self._plan_heartbeat()
             return message.SerializeToString()
+
+    def _add_more(self, message: TimelineNews) -> None:
+        for number, news in self._feed.more():
+            if isinstance(news, Delivery):
+                message.more.add(timeline=number, posts=news.serialised())
+            elif isinstance(news, Ended):
+                message.more.add(timeline=number, end=_end(news.error))
 
     async def _read(self) -> None:
         try:
@@ -78,6 +92,7 @@ class SharedStream:
             while raw is not None:
                 order = parse(TimelineOrder, raw)
                 self._wants_heartbeats |= order.heartbeats
+                self._wants_shared_messages |= order.shared_messages
                 if order.open:
                     await self._open(order.timeline, order.open, is_counted=not order.is_counted_elsewhere)
                 else:

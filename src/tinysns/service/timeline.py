@@ -115,14 +115,22 @@ class Timeline:
     def is_behind(self) -> bool:
         return self._state is not State.LIVE
 
-    def pull(self) -> News | None:
-        """Return the next news, or None if there is none at the moment."""
+    @property
+    def next_weight_bytes(self) -> int:
+        """The most that the result of the next `pull` weighs."""
+        if self._unsent:
+            news = self._unsent[0]
+            return news.weight_bytes if isinstance(news, Delivery) else 0
+        return self._subscription.queued_bytes
+
+    def pull(self, max_bytes: int) -> News | None:
+        """Return the next news, or None if there is none at the moment. `max_bytes`: the limit for live items."""
         if self._subscription.ended:
             return Ended(NotServing(self._subscription.ended))
         if self._unsent:
             return self._unsent.popleft()
         if self._state is State.LIVE:
-            return self._pull_live()
+            return self._pull_live(max_bytes)
         if self._sent is not None:
             self._sent.set_result(None)
             self._sent = None
@@ -135,12 +143,12 @@ class Timeline:
             self._task.cancel()
             self._task = None  # its traceback refers to this timeline. That must be no cycle (runtime/garbage.py)
 
-    def _pull_live(self) -> Delivery | None:
+    def _pull_live(self, max_bytes: int) -> Delivery | None:
         subscription = self._subscription
         if not subscription.collecting:
             self._become_catching_up()
             return None
-        while items := subscription.take(self._sources.message_limit_bytes):
+        while items := subscription.take(max_bytes):
             if delivery := self._progress.deliver(items, subscription.whole_index):
                 return delivery
         return None

@@ -36,7 +36,7 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
     """If it ends, each of its timelines ends with an error.
 
     `token`: the stream's metadata.
-    `on_message`: called for each message. For the first one of a timeline, it also gets the time of the request.
+    `on_message`: called for each message, and for the first news of each timeline, with the time of its request.
     """
 
     def __init__(
@@ -57,7 +57,7 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         self._last = 0
         self._reading: asyncio.Task[None] | None = None
         self._orders = deque[TimelineOrder]()
-        self._order(TimelineOrder(heartbeats=True))
+        self._order(TimelineOrder(heartbeats=True, shared_messages=True))
 
     @property
     def is_busy(self) -> bool:
@@ -104,13 +104,23 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
 
     def _received(self, message: TimelineNews) -> None:
         self._on_message(message, self.opening.pop(message.timeline, None))
-        if timeline := self._open.get(message.timeline):
-            if message.HasField("end"):
-                self._open.pop(message.timeline).end(_error_of(message.end))
+        posts_bytes = self._pass_on(message)
+        for news in message.more:
+            if self.opening and news.timeline in self.opening:
+                news.heartbeat_ms = message.heartbeat_ms
+                self._on_message(news, self.opening.pop(news.timeline))
+            posts_bytes += self._pass_on(news)
+        self._posts_bytes = posts_bytes or self._posts_bytes
+
+    def _pass_on(self, news: TimelineNews) -> int:
+        """Pass news to their timeline, unless it is closed. Return the bytes of their posts."""
+        posts = news.posts
+        if timeline := self._open.get(news.timeline):
+            if not posts and news.HasField("end"):
+                self._open.pop(news.timeline).end(_error_of(news.end))
             elif timeline.receiver is not None:
-                posts = message.posts
-                self._posts_bytes = len(posts)
                 timeline.receiver.on_message(timeline, posts)
+        return len(posts)
 
     async def _read(self) -> None:
         self._reading = asyncio.current_task()
