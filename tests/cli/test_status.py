@@ -18,7 +18,8 @@ def test_a_healthy_service_is_reported_as_healthy(service: Service, sns: Sns) ->
     result = sns("status")
     assert (result.exit_code, result.stderr) == (0, "")
     lines = [line.split() for line in result.output.splitlines()]
-    assert [line[1] for line in lines[1:]] == ["router", "master", "slave", "master", "slave", "master", "slave"]
+    assert [line[1] for line in lines[1:-1]] == ["router", "master", "slave", "master", "slave", "master", "slave"]
+    assert result.output.endswith("3 of 3: h1 leads. A write needs 2 of 3 hosts, so 1 may fail.\n")
     assert lines[2][:6] == ["h1", "master", "4000", "1", "leader", "1"]
     assert lines[4][:6] == ["h2", "master", "4000", "1", "standby", "1"]
     assert max(len(line) for line in result.output.splitlines()) <= 80
@@ -41,9 +42,9 @@ def test_dead_processes_are_listed_with_the_reason(service: Service, sns: Sns) -
     assert "not serving" in result.stdout
     assert result.stderr.splitlines() == [
         "sns: unhealthy:",
-        "- the slave h2 does not answer: nothing listens there. Next: start h2 if it is off, or run `sns why` on it.",
+        "- the slave h2 does not answer: nothing listens there; the master h2 does not serve: its disk is full."
+        " Next: run `sns why` on h2.",
         "- the master h3 does not answer: nothing listens there. Next: run `sns why` on h3.",
-        "- the master h2 does not serve: its disk is full. Next: run `sns why` on h2.",
     ]
 
 
@@ -51,7 +52,9 @@ def test_no_leader_is_unhealthy(service: Service, sns: Sns) -> None:
     service.do(service.cluster.masters[0].kill())
     result = sns("status")
     assert result.exit_code == 3
-    assert "no master leads: writes wait. Next: bring back h1;" in result.stderr
+    cause = result.stderr.splitlines()[1]
+    assert cause.startswith("- no master leads, so writes wait")
+    assert cause.endswith("Next: bring back h1.")
 
 
 def full(message: Message) -> Message:
@@ -83,10 +86,9 @@ EXPECTED = {
     "leader": "name",
     "term": 12,
     "problems": [
-        "the master name is not a member",
         "only 0 of 1 voters have reported to the routers",
-        "the master name refuses posts: problem",
-        "the master name cannot report to a router: router_problems",
+        "the master name is not a member; the master name refuses posts: problem; "
+        "the master name cannot report to a router: router_problems; "
         "the slave name reports that its master is state: master_problem",
     ],
     "routers": [ROUTER, {**ROUTER, "address": "routers"}],

@@ -18,13 +18,20 @@ def routing(name: str) -> RouterState:
     return RouterState(f"{ADDRESSES[name]}:3010", name=name, pid=3000, masters=KNOWN)
 
 
+def router_without(*down: str) -> RouterState:
+    masters = tuple(dataclasses.replace(m, connected=m.name not in down) for m in KNOWN)
+    return dataclasses.replace(routing("h1"), masters=masters)
+
+
 def healthy() -> ClusterStatus:
     """The router on h1, backup routers on the others."""
     return ClusterStatus(
         routers=(routing("h1"),),
         backup_routers=(routing("h2"), routing("h3")),
         masters=tuple(
-            MasterState(m.address, name=m.name, node=node, serving=True, role="leader" if node == 1 else "follower")
+            MasterState(
+                m.address, name=m.name, node=node, leader=1, serving=True, role="leader" if node == 1 else "follower"
+            )
             for node, m in enumerate(KNOWN, start=1)
         ),
         slaves=tuple(SlaveState(f"{ADDRESSES[name]}:3012", name=name, state="serving") for name in HOSTS),
@@ -95,8 +102,10 @@ def test_a_master_that_does_not_fit_the_others_is_one_problem(change: dict[str, 
 def test_causes_come_before_their_consequences() -> None:
     """h2 is off, the master of h3 cannot start, and so h1 has no quorum."""
     status, dead = without("h2"), "nothing listens there"
+    alone, router = "h1 has no contact with a leader", router_without("h2", "h3")
+    status = dataclasses.replace(status, routers=(router,), backup_routers=status.backup_routers[:1])
     masters = (
-        dataclasses.replace(status.masters[0], role="follower", serving=False, problem="no contact"),
+        dataclasses.replace(status.masters[0], role="follower", serving=False, leader=0, problem=alone),
         *(MasterState(m.address, dead, m.name) for m in status.masters[1:]),
     )
     slaves = (
@@ -104,15 +113,12 @@ def test_causes_come_before_their_consequences() -> None:
         SlaveState(status.slaves[1].address, dead, "h2"),
         dataclasses.replace(status.slaves[2], state="backing-off", master_problem="the port is taken"),
     )
-    assert [s.partition(":")[0] for s in dataclasses.replace(status, masters=masters, slaves=slaves).problems()] == [
-        "the slave h2 does not answer",
-        "the master h2 does not answer",
-        "the slave h3 reports that its master is backing-off",
-        "the master h3 does not answer",
-        "the backup router 10.0.0.2",
-        "no master leads",
-        "the master h1 does not serve",
-    ]
+    assert dataclasses.replace(status, masters=masters, slaves=slaves).problems() == (
+        "no master leads, so writes wait: 1 of 3 hosts can be reached, and a quorum is 2",
+        f"h2 does not answer: {dead}",
+        f"the master h3 does not answer: {dead}; "
+        "the slave h3 reports that its master is backing-off: the port is taken",
+    )
 
 
 def with_readers(*down: str) -> ClusterStatus:
@@ -124,7 +130,7 @@ def with_readers(*down: str) -> ClusterStatus:
         else dataclasses.replace(m, reader=m.node > 1, voters=(1,), learners=(2, 3), listed=listed)
         for m in healthy().masters
     )
-    return dataclasses.replace(healthy(), masters=tuple(masters), backup_routers=())
+    return dataclasses.replace(healthy(), masters=tuple(masters), routers=(router_without(*down),), backup_routers=())
 
 
 def as_json(status: ClusterStatus, capsys: pytest.CaptureFixture[str]) -> dict[str, object]:
@@ -137,7 +143,7 @@ def test_one_voter_with_readers_is_healthy_and_survives_no_failure(capsys: pytes
     status_table.show(with_readers(), as_json=False)
     *rows, summary = capsys.readouterr().out.splitlines()
     assert [row.split()[4] for row in rows if " master " in row] == ["leader", "reader", "reader"]
-    assert summary == "1 voter, 2 readers; writes survive no failure of a voter"
+    assert summary == "1 of 1: h1 leads. A write needs 1 of 1 voter, so none may fail."
 
 
 @pytest.mark.parametrize("known_to_routers", [True, False])
@@ -167,4 +173,4 @@ def test_a_voter_that_is_aside_is_one_problem_and_counts_for_the_quorum(capsys, 
 def test_readers_do_not_count_for_the_quorum(capsys: pytest.CaptureFixture[str]) -> None:
     found = as_json(with_readers("h1"), capsys)
     assert (found["voters_healthy"], found["spare_voters"]) == (False, -1)
-    assert "bring back h1;" in status_table.problem_lines(with_readers("h1", "h3"))
+    assert "bring back h1." in status_table.problem_lines(with_readers("h1", "h3"))

@@ -25,6 +25,7 @@ from tinysns.runtime.recent_log import Entry
 NOW = 1_000_000.0
 ELECTED = Elected(leader="h3", term=7, at=NOW - 60, lost="h1", lost_term=6, why="its link ended", lost_ms=5.0)
 ENDED = Ended(kind="master", pid=40, signal="SIGKILL", next_start_seconds=0.05)
+NO_CONTACT = "h2 has no contact with a leader"
 SILENT_MASTER = MasterState("b:1", "nothing listens there")
 
 
@@ -210,7 +211,7 @@ def test_the_reason_of_an_election_is_only_what_the_log_shows(log: tuple[Entry, 
     ],
 )
 def test_a_host_counts_as_removed_only_if_the_log_of_its_cluster_shows_it(change: dict[str, Any], step: str) -> None:
-    alone = MasterState("b:1", name="h2", node=2, problem="no leader", voters=(1, 2, 3), next_node=4)
+    alone = MasterState("b:1", name="h2", node=2, problem=NO_CONTACT, voters=(1, 2, 3), next_node=4)
     other = replace(MasterState("a:1", name="h1", node=1, voters=(1, 3, 4), next_node=5), **change)
     (found,) = (sentence for name, sentence in lines(known(master=alone, other_masters=[other])) if name == "next")
     assert step in found
@@ -227,11 +228,13 @@ def test_a_missing_data_folder_is_reported_without_failing(tmp_path: Path, monke
 
 
 def test_a_host_that_is_cut_off_does_not_claim_to_know_the_leader() -> None:
-    alone = MasterState("b:1", serving=False, problem="h2 has had no contact with a leader for 1.0 s")
-    found = said(known(master=alone))
-    assert found["leads"].startswith("unknown: this host has no contact with a leader; the last one was h3 since ")
-    assert "refuses clients: h2 has had no contact" in found["cause"]
-    assert "start h1, or repair the network" in found["next"]
+    alone = MasterState("b:1", name="h2", problem=NO_CONTACT)
+    others = [MasterState("a:1", "no answer in time", "h1"), MasterState("c:1", "no answer in time", "h3")]
+    found = said(known(master=alone, other_masters=others))
+    assert found["leads"].startswith("unknown; the last one in contact with this host was h3 since ")
+    assert found["cause"].startswith("the leader is unknown")
+    assert found["cause"].endswith(NO_CONTACT)
+    assert "start h1, h3, or repair the network and the firewall" in found["next"]
 
 
 @pytest.mark.parametrize("log", [(), (Entry(NOW, "slave", 1, "INFO", "started a master, pid 2"),)])

@@ -1,10 +1,11 @@
-"""The page's roles and replays are right: a leader needs a quorum, and a failover is reconstructed from all logs."""
+"""The page's replays are right: a leader needs a quorum, and a failover is reconstructed from all logs."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from tinysns.domain.events import Elected, FirstCommit
+from tinysns.operators.overview import Member, Role
 from tinysns.play.slow_motion import Failover, Logs, Moment, StepKind, failover, last_outage, logged_failover
-from tinysns.play.state import MASTER, Host, Report, Role, overview
 from tinysns.play.users import Measured
 
 BEFORE = Elected(leader="h1", term=2, at=50.0)
@@ -20,10 +21,13 @@ LOGS: Logs = {
 KILL = [Moment(100.0, StepKind.KILLED, "h1"), Moment(100.1, StepKind.STARTED, "h1")]
 WRITES = [Measured(1, 99.9, 4.0), Measured(2, 100.0, 16.0)]
 _SIGNS = {"leader": "L", "standby": ".", "searching": "?", "candidate": "!", "starting": "^", "silent": "-"}
-_SIGNS |= {"old_leader": "l", "cut_off": "/"}
+_SIGNS |= {"old_leader": "l", "cut_off": "/", "unknown": "_"}
+H3 = Member("h3")
 
 
-def replay(logs: Logs, changes: Sequence[Moment], writes: Sequence[Measured]) -> list[str]:
+def replay(logs: Logs, changes: Sequence[Moment], writes: Sequence[Measured], h3: Member = H3) -> list[str]:
+    """`h3`: its card before the first fault."""
+    changes = [replace(change, before=[Member("h1"), Member("h2"), h3]) for change in changes]
     outage = last_outage(logs, changes, writes, after_term=0)
     return rows(failover(outage, logs, changes) if outage else None)
 
@@ -80,13 +84,13 @@ def test_hosts_that_were_down_stay_down_and_a_leader_without_a_quorum_does_not_l
     }
     off = [Moment(80.0, StepKind.SWITCHED_OFF, "h3"), Moment(100.0, StepKind.SWITCHED_OFF, "h2")]
     writes = [WRITES[0], Measured(2, 100.0, 5010.0)]
-    assert replay(logs, [*off, Moment(104.0, StepKind.STARTED, "h2")], writes) == [
+    assert replay(logs, [*off, Moment(104.0, StepKind.STARTED, "h2")], writes, Member("h3", absence=Role.OFF)) == [
         "0 L.x led h1",
-        "0 Lxx switched_off h2",
+        "0 ?xx switched_off h2",
         "0 ?xx no_quorum",
         "4000 ?^x started h2",
-        "5000 L^x elected h1",
-        "5001 L.x back h2",
+        "5000 L?x elected h1",
+        "5001 L.x followed h2",
         "5010 L.x answered",
     ]
 
@@ -116,41 +120,26 @@ def test_a_master_that_is_killed_during_a_cut_does_not_return_with_the_network()
 
 def test_a_cut_and_the_faults_of_its_host_end_separately() -> None:
     def role_of_h3(*kinds: StepKind) -> str:
-        earlier = [Moment(80.0 + n, kind, "h3") for n, kind in enumerate(kinds)]
-        return replay(LOGS, [*earlier, *KILL], WRITES)[0][4]
+        during = [Moment(100.0151 + n / 10_000, kind, "h3") for n, kind in enumerate(kinds)]
+        return replay(LOGS, [KILL[0], *during], WRITES)[-1][5]
 
-    assert role_of_h3(StepKind.CUT_OFF, StepKind.KILLED, StepKind.STARTED) == "/"
+    assert role_of_h3(StepKind.CUT_OFF, StepKind.PAUSED, StepKind.RESUMED) == "/"
+    assert role_of_h3(StepKind.PAUSED, StepKind.CUT_OFF, StepKind.RESUMED) == "/"
     assert role_of_h3(StepKind.CUT_OFF, StepKind.SWITCHED_OFF, StepKind.RECONNECTED) == "x"
-    assert role_of_h3(StepKind.CUT_OFF, StepKind.RECONNECTED) == "."
+    assert role_of_h3(StepKind.CUT_OFF, StepKind.RECONNECTED) == "?"
+
+
+def test_the_first_row_has_the_faults_of_the_cards_and_none_of_earlier_steps() -> None:
+    assert replay(LOGS, [Moment(80.0, StepKind.STEPPED_DOWN, "h3"), *KILL], WRITES) == replay(LOGS, KILL, WRITES)
+    changes = [*KILL, Moment(100.002, StepKind.RECONNECTED, "h3")]
+    assert replay(LOGS, changes, WRITES, Member("h3", cut_from=frozenset({"h1", "h2"})))[0] == "0 L./ led h1"
+
+
+def test_there_is_no_replay_if_a_fault_falls_between_a_vote_and_the_election() -> None:
+    assert replay(LOGS, [*KILL, Moment(100.009, StepKind.PAUSED, "h3")], WRITES) == []
 
 
 def test_a_replay_from_logs_alone_begins_with_the_first_loss() -> None:
     found = rows(logged_failover({**LOGS, "h1": [], "h4": [Elected(leader="h2", term=3, at=200.0)]}))
-    assert (found[:2], found[-1]) == (["0 L..- led h1", "0 -..- failed h1"], "14 -L.- followed h3")
+    assert (found[:2], found[-1]) == (["0 L.._ led h1", "0 -.._ failed h1"], "14 -L._ followed h3")
     assert logged_failover({"h1": [BEFORE], "h2": []}) is None
-
-
-def host(name: str, term: int, *, leads: bool = False, **state: bool) -> Host:
-    return Host(name, {MASTER: 7}, report=Report(7, leads, True, term, 0, 0), **state)
-
-
-def test_a_master_that_reports_to_lead_is_no_leader_without_a_quorum_of_voters() -> None:
-    hosts = [host("h1", 2, leads=True), host("h2", 2, on=False), host("h3", 2), host("h4", 2, votes=False)]
-    assert [*overview(hosts, 3).roles.values()] == [Role.LEADER, Role.OFF, Role.STANDBY, Role.READER]
-    hosts[2].paused = True
-    found = overview(hosts, 3)
-    assert (found.leader, found.running, found.roles["h1"]) == ("", 1, Role.SEARCHING)
-
-
-def test_a_replaced_leader_is_none_even_before_it_knows() -> None:
-    found = overview([host("h1", 2, leads=True), host("h2", 3, leads=True), host("h3", 3)], 3)
-    assert [*found.roles.values()] == [Role.SEARCHING, Role.LEADER, Role.STANDBY]
-
-
-def test_only_voters_that_reach_each_other_count_for_a_quorum() -> None:
-    hosts = [host("h1", 2, leads=True), host("h2", 2), host("h3", 2), host("h4", 2)]
-    for one, others in zip(hosts, (("h3", "h4"),) * 2 + (("h1", "h2"),) * 2, strict=True):
-        one.cut_from, one.is_cut_off = frozenset(others), True
-    found = overview(hosts, 4)
-    assert (found.leader, found.running) == ("", 2)
-    assert [*found.roles.values()] == [Role.OLD_LEADER, *[Role.CUT_OFF] * 3]

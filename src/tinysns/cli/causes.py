@@ -7,14 +7,16 @@ Where it knows only a symptom, it names the unit whose evidence `sns why` shows 
 
 import os
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from tinysns.cli.units import Unit, journal_command
 from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS
 from tinysns.domain.events import Ended
 from tinysns.operators import health
-from tinysns.operators.status import MasterState, RouterState, SlaveState
+from tinysns.operators.advice import DEPLOYED, PLAYGROUND, Advice
+from tinysns.operators.evidence import overview_of
+from tinysns.operators.status import ClusterStatus, MasterState, RouterState, SlaveState
 from tinysns.runtime import recent_log
 
 _FEW_TASKS = 128  # with a lower limit, a slave and its master may lack threads
@@ -28,11 +30,17 @@ class Cause:
     sentence: str
     next_step: str
     evidence_of: str = ""  # "slave" or "router", if the sentence is only a symptom
+    in_playground: str = "see `sns logs`, and the hosts on the playground's page"  # the next step there
+
+    def at(self, place: Advice) -> "Cause":
+        """Return this cause with the step for this place. A playground has no units that could give evidence."""
+        return Cause(self.sentence, self.in_playground) if place is PLAYGROUND else self
 
 
 HEALTHY = Cause(
     "none: this host is healthy by its own settings",
-    f"run `sns status` to see the others; if it keeps naming this host, check its firewall, or {health.FINISH}",
+    f"run `sns status` to see the others; if it keeps naming this host, check its firewall, or {DEPLOYED.finish}",
+    in_playground="run `sns status` to see the others",
 )
 
 
@@ -45,7 +53,7 @@ def of_removal(master: MasterState, others: Sequence[MasterState]) -> Iterator[C
     """Yield a cause if the log of this master, or of another one, shows that it was removed."""
     if any(one.has_removed(master) for one in (master, *others)):
         problem = health.of_removed(master, others)
-        yield Cause(problem.sentence, problem.next_step)
+        yield Cause(problem.sentence, problem.next_step, in_playground=problem.next_step)
 
 
 def of_task_limit(unit: Unit) -> Iterator[Cause]:
@@ -73,10 +81,10 @@ def of_disk(folder: Path, reserve_mb: int) -> Iterator[Cause]:
         yield Cause(f"the disk of {folder} is read-only", step)
     elif free_mb < reserve_mb:
         sentence = f"the disk of {folder} is full: {free_mb} MiB are free, and a master keeps {reserve_mb} in reserve"
-        yield Cause(sentence, f"run `sudo du -xh --max-depth=2 {mount}` and {keep}")
+        yield Cause(sentence, f"run `sudo du -xh --max-depth=2 {mount}` and {keep}", in_playground=keep)
     elif disk.f_files and not disk.f_favail:
         sentence = f"the disk of {folder} is full: it has no free inodes"
-        yield Cause(sentence, f"run `sudo du -x --inodes --max-depth=2 {mount}` and {keep}")
+        yield Cause(sentence, f"run `sudo du -x --inodes --max-depth=2 {mount}` and {keep}", in_playground=keep)
 
 
 def of_data_folder(folder: Path) -> Iterator[Cause]:
@@ -99,7 +107,8 @@ def of_unit(unit: Unit, unreachable: str) -> Cause:
     if unit.last_exit:
         step = f"repair what the journal reports; then {_BY_ITSELF}"
         return Cause(f"the {unit.kind} has ended ({unit.last_exit}), and left no reason", step, unit.kind)
-    return _unknown(f"the {unit.kind} does not answer: {unreachable}", unit.kind)
+    silent = _unknown(f"the {unit.kind} does not answer: {unreachable}", unit.kind)
+    return replace(silent, in_playground=PLAYGROUND.start.format("this host"))
 
 
 def of_silent_master(master: MasterState, slave: SlaveState, log: Sequence[recent_log.Entry]) -> Cause:
@@ -124,12 +133,17 @@ def of_silent_master(master: MasterState, slave: SlaveState, log: Sequence[recen
     return _unknown("the master is starting", "slave")
 
 
-def of_master(master: MasterState, router: RouterState) -> Iterator[Cause]:
+def of_master(master: MasterState, cluster: ClusterStatus) -> Iterator[Cause]:
     """Yield the problems that a master reports itself."""
     if master.problem and master.serving:
         yield Cause(f"the master refuses posts: {master.problem}", "run `sns why` on the hosts that are named")
+    elif master.lacks_only_a_leader:
+        found = overview_of(cluster)
+        sentence = f"{found.leader} leads, but {master.problem}" if found.leader else f"{found.cause}; {master.problem}"
+        deployed, in_playground = (health.to_find_a_leader(cluster, place) for place in (DEPLOYED, PLAYGROUND))
+        yield Cause(sentence, deployed, in_playground=in_playground)
     elif master.problem:
-        yield Cause(f"the master refuses clients: {master.problem}", _if_it_stays(_to_serve(master, router)))
+        yield Cause(f"the master refuses clients: {master.problem}", _if_it_stays(_to_serve(master)))
     for problem in master.router_problems:
         yield Cause(f"the master cannot report to a router: {problem}", "run ansible-playbook deploy.yml")
 
@@ -140,15 +154,12 @@ def of_backup_router(router: RouterState, slave: SlaveState, log: Sequence[recen
     return _unknown(f"the backup router does not answer: {router.unreachable}", "slave")
 
 
-def _to_serve(master: MasterState, router: RouterState) -> str:
+def _to_serve(master: MasterState) -> str:
     if master.voters and master.node not in master.voters + master.learners:
         return "run ansible-playbook deploy.yml, which prints the next step"
     if master.aside:
-        return "repair this host, or raise master_disk_stall_ms to accept its lag"
-    if master.leader:
-        return "see `sns logs`, and `sudo dmesg` for errors of the disk"
-    lost = ", ".join(m.name for m in router.masters if not m.connected) or "the other hosts"
-    return f"start {lost}, or repair the network and the firewall between them and this host; see `sns status`"
+        return DEPLOYED.speed_up.format("this host")
+    return "see `sns logs`, and `sudo dmesg` for errors of the disk"
 
 
 def _last_error(log: Sequence[recent_log.Entry], kind: str, pid: int) -> str:
@@ -162,7 +173,7 @@ def _of_failure(failure: str, kind: str) -> Cause:
     if not has_remedy:
         problem, remedy = failure, f"{_journal(kind)}, and run ansible-playbook deploy.yml, which checks this host"
     step = f"{remedy}; then {_BY_ITSELF}, or at once with `sudo systemctl restart {Unit(kind).name}`"
-    return Cause(problem, step, "" if has_remedy else kind)
+    return Cause(problem, step, in_playground=remedy) if has_remedy else Cause(problem, step, kind)
 
 
 def _unknown(symptom: str, kind: str) -> Cause:

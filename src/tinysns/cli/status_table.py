@@ -15,12 +15,15 @@ from rich.text import Text
 
 from tinysns.cli.client_config import Endpoints
 from tinysns.client import Unreachable
+from tinysns.operators.evidence import overview_of
 from tinysns.operators.health import problems_of
+from tinysns.operators.overview import Overview, Role
 from tinysns.operators.status import ClusterStatus, MasterState, RouterState, SlaveState, cluster_status
 
 _COLUMNS = ("host", "process", "pid", "inc", "state", "term", "commit", "applied", "restarts", "up")
 _RIGHT = ("pid", "inc", "term", "commit", "applied", "restarts", "up")
 _WATCH_SECONDS = 1.0
+_WORDS = {Role.SEARCHING: "no leader", Role.REFUSING: "not serving"}
 
 
 def show(status: ClusterStatus, as_json: bool) -> None:
@@ -45,10 +48,14 @@ def show(status: ClusterStatus, as_json: bool) -> None:
 
 
 def problem_lines(status: ClusterStatus) -> str:
-    """Return the verdict on an unhealthy cluster, then each problem with its next step on a line of its own."""
+    """Return the verdict on an unhealthy cluster, then a line for each problem. Each next step appears once."""
     problems = tuple(problems_of(status))
     verdict = "unhealthy, but writes are not affected" if all(p.spares_quorum for p in problems) else "unhealthy"
-    return "\n".join((f"{verdict}:", *(f"- {p.sentence}. Next: {p.next_step}." for p in problems)))
+    lines, steps = [f"{verdict}:"], set()
+    for problem in problems:
+        lines.append(f"- {problem.sentence}." + ("" if problem.next_step in steps else f" Next: {problem.next_step}."))
+        steps.add(problem.next_step)
+    return "\n".join(lines)
 
 
 def _add_aliases(found: dict[str, Any]) -> None:
@@ -85,28 +92,18 @@ def _console() -> Console:
 
 
 def _overview(status: ClusterStatus) -> Group:
-    """Return the table. With readers or a single voter, add what the number of hosts does not reveal."""
-    voters, spare = len(status.voters), status.spare_voters
-    if spare < 0 or not (status.readers or voters == 1):
-        return Group(_table(status))
-    survives = f"the failure of {_count(spare, 'voter')}" if spare else "no failure of a voter"
-    return Group(
-        _table(status), f"{_count(voters, 'voter')}, {_count(len(status.readers), 'reader')}; writes survive {survives}"
-    )
+    found = overview_of(status)
+    return Group(_table(status, found), Text(f"{found.headline}. {found.detail}".strip()))
 
 
-def _count(number: int, noun: str) -> str:
-    return f"{number} {noun}{'' if number == 1 else 's'}"
-
-
-def _table(status: ClusterStatus) -> Table:
+def _table(status: ClusterStatus, found: Overview) -> Table:
     table = Table(box=None, pad_edge=False, padding=(0, 1), collapse_padding=True)
     for name in _COLUMNS:
         table.add_column(name, justify="right" if name in _RIGHT else "left", no_wrap=True, header_style="bold")
     for router in status.routers:
         table.add_row(*_router(router, status.host_of(router)))
     for master, slave in zip(status.masters, status.slaves, strict=True):
-        table.add_row(*_master(master, slave, _role(master, status)))
+        table.add_row(*_master(master, slave, _role(master, status, found)))
         table.add_row(*_slave(slave, status.backup_router_of(slave)))
     for name in status.unreported:
         table.add_row(name, "master", "", "", _bad("no answer"))
@@ -130,18 +127,16 @@ def _master(master: MasterState, slave: SlaveState, role: Text) -> tuple[str | T
     )  # fmt: skip
 
 
-def _role(master: MasterState, status: ClusterStatus) -> Text:
+def _role(master: MasterState, status: ClusterStatus, found: Overview) -> Text:
     if master in status.removed:
         return _bad("removed")
-    if not master.serving:
-        return _bad("aside" if master.aside else "not serving")
-    if master is status.leader:
+    role = found.roles[master.name]
+    if role is Role.LEADER:
         return Text("leader", style="bold green")
-    if master.name in status.readers:
-        return _good("reader")
-    if master.node in master.learners:
+    if role is Role.READER and master.name not in status.readers:
         return _bad("joining")
-    return _good("standby" if master.role in ("follower", "leader") else master.role.replace("_", "-"))
+    word = _WORDS.get(role, role.replace("_", " "))
+    return _good(word) if role in (Role.STANDBY, Role.READER) else _bad(word)
 
 
 def _slave(slave: SlaveState, backup_router: RouterState | None) -> tuple[str | Text, ...]:

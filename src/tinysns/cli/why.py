@@ -4,7 +4,8 @@ It needs no other host. It reads the recent log (runtime/recent_log.py), and ask
 or backup router of this host. That router knows how far the other masters are. A reboot empties the recent log, so
 earlier crashes come from the journal.
 
-If the master has no leader, `sns why` also asks the other masters. Only they know of a removal while this host was off.
+If the master has no leader, `sns why` also asks the other masters and routers, for the overview of `sns status`.
+Only they know of a removal while this host was off.
 Before it calls this host healthy, it asks the other hosts to connect to it (from_outside.py).
 """
 
@@ -27,7 +28,19 @@ from tinysns.cli.status_table import duration
 from tinysns.cli.units import RUN, Unit, evidence, output_of, read_unit
 from tinysns.domain import events
 from tinysns.domain.events import Elected, Ended
-from tinysns.operators.status import MasterState, RouterState, SlaveState, master_state, router_state, slave_state
+from tinysns.operators.advice import DEPLOYED, Advice
+from tinysns.operators.evidence import overview_of
+from tinysns.operators.overview import Writes
+from tinysns.operators.status import (
+    ClusterStatus,
+    MasterState,
+    RouterState,
+    SlaveState,
+    advice_for,
+    master_state,
+    router_state,
+    slave_state,
+)
 from tinysns.runtime import recent_log
 from tinysns.runtime.access import no_address
 from tinysns.runtime.settings import MasterSettings, RouterSettings, SettingsError, SlaveSettings, load
@@ -61,6 +74,13 @@ class Known:
     has_backup_router: bool = False
     other_masters: Sequence[MasterState] = ()  # asked only if the master has no leader
     from_outside: Sequence[Cause] = ()  # asked only if the host finds no cause by itself
+    other_routers: Sequence[RouterState] = ()  # asked together with the other masters
+    place: Advice = DEPLOYED
+
+    @property
+    def cluster(self) -> ClusterStatus:
+        """The answers that an overview needs. It needs none of slaves."""
+        return ClusterStatus((self.router, *self.other_routers), (self.master, *self.other_masters), ())
 
 
 class CannotLook(click.ClickException):
@@ -108,9 +128,10 @@ def look(config: Path) -> Known:
     async def ask() -> tuple[SlaveState, MasterState, RouterState]:
         return await asyncio.gather(slave_state(slave.listen), master_state(own, ca), router_state(router, ca))
 
-    async def ask_others() -> list[MasterState]:
-        others = (member.tls if ca else member.address for member in master.members if member != master.me)
-        return await asyncio.gather(*(master_state(address, ca) for address in others))
+    async def ask_others() -> tuple[list[MasterState], list[RouterState]]:
+        masters = (master_state(m.tls if ca else m.address, ca, m.name) for m in master.members if m != master.me)
+        routers = (router_state(one, ca) for one in (master.tls_routers if ca else master.routers) if one != router)
+        return await asyncio.gather(asyncio.gather(*masters), asyncio.gather(*routers))
 
     of_host = list(causes.of_disk(master.data, master.reserve_mb))
     if lacking := no_address(slave.listen.rpartition(":")[0]):  # another host may have it: do not call it
@@ -122,6 +143,7 @@ def look(config: Path) -> Known:
     slave_unit = read_unit("slave", slave.runtime) if is_deployed else _STARTED_SLAVE
     if slave_unit.is_stopped:
         of_host += causes.of_data_folder(master.data)
+    other_masters, other_routers = ([], []) if states[1].unreachable or states[1].leader else asyncio.run(ask_others())
     known = Known(
         *states,
         log=recent_log.read(slave.runtime),
@@ -132,7 +154,9 @@ def look(config: Path) -> Known:
         slave_unit=slave_unit,
         router_unit=_router_unit() if is_deployed and (config / "router.toml").exists() else None,
         has_backup_router=slave.backup_router is not None,
-        other_masters=() if states[1].unreachable or states[1].leader else asyncio.run(ask_others()),
+        other_masters=other_masters,
+        other_routers=other_routers,
+        place=DEPLOYED if is_deployed else advice_for([slave.listen]),
     )
     return known if any(_causes(known)) else replace(known, from_outside=asyncio.run(from_outside.check(slave)))
 
@@ -178,7 +202,7 @@ def disk(folder: Path) -> str:
 
 def lines(known: Known) -> Iterator[tuple[str, str]]:
     """Yield the key and the sentence of each line."""
-    found = list(_causes(known))
+    found = [cause.at(known.place) for cause in [*_causes(known)] or [causes.HEALTHY]]
     yield from diagnosis(found, known.slave_unit, known.router_unit)
     yield from _leadership(known)
     yield "slave", _slave(known)
@@ -207,7 +231,7 @@ def _causes(known: Known) -> Iterator[Cause]:
     elif known.master.unreachable:
         yield from causes.of_task_limit(known.slave_unit)
         yield causes.of_silent_master(known.master, known.slave, known.log)
-    yield from causes.of_master(known.master, known.router)
+    yield from causes.of_master(known.master, known.cluster)
     if known.router.unreachable and known.router_unit is not None:
         yield from _of_silent_unit(known.router_unit, known.router.unreachable)
     elif known.router.unreachable and known.has_backup_router and not known.slave.unreachable:
@@ -241,11 +265,14 @@ def _leadership(known: Known) -> Iterator[tuple[str, str]]:
     # Each new master logs the leader again. The first of these entries has the time and the reason.
     newest = elections[-1].leader, elections[-1].term
     *_, last = takewhile(lambda entry: (entry.leader, entry.term) == newest, reversed(elections))
-    sentence = f"{last.leader} since {_clock(last.at)} ({duration(known.at - last.at)}), term {last.term}"
+    lasts = f" ({duration(known.at - last.at)})" if known.master.leader else ""
+    sentence = f"{last.leader} since {_clock(last.at)}{lasts}, term {last.term}"
     if known.master.unreachable:
         sentence = f"unknown: the master of this host does not answer; the last one was {sentence}"
     elif not known.master.leader:
-        sentence = f"unknown: this host has no contact with a leader; the last one was {sentence}"
+        found = overview_of(known.cluster)
+        leader = found.leader or ("unknown" if found.writes is Writes.UNKNOWN else "none")
+        sentence = f"{leader}; the last one in contact with this host was {sentence}"
     yield "leads", sentence
     yield "because", _reason(last, known.log[: known.log.index(last)])
 

@@ -86,6 +86,11 @@ class MasterState:
     def leads(self) -> bool:
         return self.role == "leader"
 
+    @property
+    def lacks_only_a_leader(self) -> bool:
+        """Whether it refuses clients for no reason of its own. Masters report their reason only as a sentence."""
+        return self.problem.endswith(("no contact with a leader", "has not found a leader yet"))
+
     def has_removed(self, master: "MasterState") -> bool:
         """Whether the log of this master shows the removal of `master`.
 

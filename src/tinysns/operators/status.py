@@ -1,6 +1,7 @@
 """Query the status of all processes. health.py defines when a cluster is healthy."""
 
 import asyncio
+import re
 from collections.abc import Callable, MutableSequence, Sequence
 from dataclasses import dataclass, fields
 from pathlib import Path
@@ -12,6 +13,8 @@ from google.protobuf.message import Message
 from tinysns.client._links.lookup import look_up
 from tinysns.client._links.reasons import no_router_answers, reason
 from tinysns.client.errors import Indefinite, Unreachable
+from tinysns.operators.advice import DEPLOYED, PLAYGROUND, Advice
+from tinysns.operators.evidence import overview_of
 from tinysns.operators.health import problems_of
 from tinysns.operators.states import KnownMaster as KnownMaster
 from tinysns.operators.states import ListedMaster as ListedMaster
@@ -30,6 +33,8 @@ _RECENT_LOG_SECONDS = 5.0
 _DIGEST_SECONDS = 120.0  # a digest reads the whole state
 _TRANSFER_LEADERSHIP_SECONDS = 10.0
 _ROLES = {number: name.lower() for name, number in master_pb2.Role.items()}
+# Masters up to release 0.4.0 end these sentences with a duration that never grows.
+_FROZEN_DURATION = re.compile(r"(with a leader|fetching a snapshot|has not returned) for [\d.]+ s$")
 
 Request = TypeVar("Request")
 Reply = TypeVar("Reply")
@@ -82,7 +87,11 @@ class ClusterStatus:
     @property
     def spare_voters(self) -> int:
         """How many more voters can fail before writes stop. It is negative if fewer than a quorum work."""
-        return sum((m.serving or m.aside) and m.node in self.voters for m in self.masters) - (len(self.voters) // 2 + 1)
+        return overview_of(self).spare_voters
+
+    @property
+    def advice(self) -> Advice:
+        return advice_for([slave.address for slave in self.slaves])
 
     @property
     def _best_informed(self) -> MasterState:
@@ -90,9 +99,8 @@ class ClusterStatus:
         return self.leader or max(answering, key=lambda m: (m.term, m.applied_index), default=MasterState(""))
 
     def problems(self) -> tuple[str, ...]:
-        """Return one sentence for each reason why the cluster is not healthy. If it is healthy, the result is empty.
+        """Return why the cluster is not healthy: the cause, then one line for each host. Else the result is empty.
 
-        Causes come before their consequences.
         `sns status`, playbooks, chaos runs and benchmarks all use this definition.
         """
         return tuple(problem.sentence for problem in problems_of(self))
@@ -101,15 +109,20 @@ class ClusterStatus:
         """Return the name of a router's host, or its IP address if the name is unknown."""
         ip = router.address.rpartition(":")[0]
         names = [m.name for m in self.masters if m.address.startswith(f"{ip}:")]
-        return router.name or (names[0] if len(names) == 1 else ip)
+        if router.name or (len(names) == 1 and self.advice is DEPLOYED):
+            return router.name or names[0]
+        # The hosts of a playground share an address. Their routers are in the order of their names.
+        hosts = {one.address: f"h{n}" for n, one in enumerate(self.all_routers, start=1)}
+        is_in_order = all(one.name in ("", hosts[one.address]) for one in self.all_routers)
+        return hosts[router.address] if self.advice is PLAYGROUND and is_in_order else ip
+
+    @property
+    def all_routers(self) -> tuple[RouterState, ...]:
+        return *self.routers, *self.backup_routers
 
     def backup_router_of(self, slave: SlaveState) -> RouterState | None:
         """Return the backup router in this slave, or None if it has none."""
-        host = slave.address.rpartition(":")[0]
-        mine = (
-            d for d in self.backup_routers if (d.name == slave.name if d.name else d.address.startswith(f"{host}:"))
-        )
-        return next(mine, None)
+        return next((router for router in self.backup_routers if self.host_of(router) == slave.name), None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,6 +131,12 @@ class Digest:
 
     applied_index: int
     sha256: str
+
+
+def advice_for(slaves: Sequence[str]) -> Advice:
+    """Tell the place by the addresses of its slaves. A playground has them on loopback, and not at the default port."""
+    is_local = all(slave.startswith("127.0.0.1:") and slave != _usual_slave(slave) for slave in slaves)
+    return PLAYGROUND if slaves and is_local else DEPLOYED
 
 
 async def cluster_status(routers: Sequence[str], ca: str | Path | None = None) -> ClusterStatus:
@@ -150,8 +169,14 @@ async def master_state(master: str, ca: str | Path | None = None, name: str = ""
         reply = await _ask(master, calls.master_status, master_pb2.StatusRequest(), _ANSWER_SECONDS, to_master)
     except grpc.aio.AioRpcError as e:
         return MasterState(master, reason(e), name)
+    return state_in(reply, master)
+
+
+def state_in(reply: master_pb2.MasterStatus, master: str) -> MasterState:
+    """Convert the reply of the master at this address."""
     role, listed = _ROLES.get(reply.role, f"role {reply.role}"), tuple(_state(ListedMaster, m) for m in reply.listed)
-    return _state(MasterState, reply, address=master, role=role, listed=listed)
+    problem = _FROZEN_DURATION.sub(r"\1", reply.problem)
+    return _state(MasterState, reply, address=master, role=role, listed=listed, problem=problem)
 
 
 async def slave_state(slave: str, name: str = "") -> SlaveState:
@@ -160,7 +185,7 @@ async def slave_state(slave: str, name: str = "") -> SlaveState:
         reply = await _ask(slave, calls.slave_status, slave_pb2.SlaveStatusRequest(), _ANSWER_SECONDS)
     except grpc.aio.AioRpcError as e:
         return SlaveState(slave, reason(e), name)
-    return _state(SlaveState, reply, address=slave)
+    return _state(SlaveState, reply, address=slave, master_problem=_FROZEN_DURATION.sub(r"\1", reply.master_problem))
 
 
 async def router_state(router: str, ca: str | Path | None = None, name: str = "") -> RouterState:

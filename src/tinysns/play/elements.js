@@ -24,13 +24,15 @@ const names = hosts => new Intl.ListFormat("en-GB").format(hosts.toSorted((a, b)
 const milliseconds = ms => `${number(ms < 10 ? +ms.toFixed(1) : Math.round(ms))}\u00a0ms`;
 const duration = ms => ms < 999.5 ? milliseconds(ms) : `${+(ms / 1000).toFixed(1)}\u00a0s`;
 
-// The word and the sign for each Role of state.py.
+// The word and the sign for each Role of operators/overview.py.
 const ROLES = {
   leader: ["leader", "★"],
   old_leader: ["old leader", "☆"],
   cut_off: ["cut off", "/"],
   standby: ["standby", "•"],
   reader: ["reader", "◦"],
+  aside: ["aside", "~"],
+  refusing: ["not serving", "–"],
   searching: ["no leader", "?"],
   candidate: ["asks for votes", "!"],
   starting: ["starting", "↑"],
@@ -38,4 +40,5 @@ const ROLES = {
   killed: ["killed", "×"],
   off: ["off", "○"],
   silent: ["no answer", "×"],
+  unknown: ["unknown", "…"],
 };

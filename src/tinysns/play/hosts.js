@@ -3,18 +3,12 @@
 const cards = new Map();
 
 function showStatus({cluster, traffic}) {
-  const {running, voters, quorum, leader} = cluster;
-  const posts = traffic?.waiting.length;
+  const {writes, headline, detail, leader} = cluster;
+  const posts = !leader && traffic?.waiting.length;
   const waiting = posts ? `, ${count(posts, "post")} ${posts === 1 ? "waits" : "wait"}` : "";
-  const spare = running - quorum;
-  let role = "leader", state = `${leader} leads`;
-  if (spare < 0) [role, state] = ["off", `no quorum${waiting}`];
-  else if (!leader) [role, state] = ["searching", `electing a leader${waiting}`];
-  const outlook = spare < 0 ? `${-spare} must return` : spare ? `${spare} may fail` : "none may fail";
-  const members = cluster.hosts.every(host => host.votes) ? "host" : "voter";
-  $("status").dataset.role = role;
-  setText($("headline"), cluster.hosts.length ? `${running} of ${voters}: ${state}` : "No answer");
-  setText($("detail"), cluster.hosts.length ? `A write needs ${quorum} of ${count(voters, members)}, so ${outlook}.` : "");
+  $("status").dataset.role = {succeed: "leader", await_election: "searching", unknown: "searching"}[writes] ?? "off";
+  setText($("headline"), headline + waiting);
+  setText($("detail"), detail);
 }
 
 function showHosts({cluster, traffic}) {

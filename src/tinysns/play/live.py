@@ -10,12 +10,13 @@ from dataclasses import dataclass
 from tinysns.client import Client
 from tinysns.lessons.log_tail import Row
 from tinysns.local.local_cluster import LocalCluster
+from tinysns.operators.overview import overview
 from tinysns.play.crowd import Crowd
 from tinysns.play.lesson import QUESTIONS, ShownLesson
 from tinysns.play.logs import Logs
 from tinysns.play.observer import Impossible, Observer
 from tinysns.play.slow_motion import Failover, Moment, Outage, StepKind, failover, last_outage
-from tinysns.play.state import Overview, overview
+from tinysns.play.state import Cards
 from tinysns.play.users import Measured, ShownPost, Users
 from tinysns.runtime.tasks import Tasks, cancel
 
@@ -57,7 +58,7 @@ class PageState:
     """All that the page shows. `now` is Unix time. Without `traffic`, a visitor cannot change the cluster."""
 
     now: float
-    cluster: Overview
+    cluster: Cards
     failover: Failover | None  # the last one
     problems: Sequence[str]
     traffic: Traffic | None = None
@@ -98,7 +99,8 @@ class Live:
         traffic = Traffic(
             posts, users.waiting, writes, users.waiting_since, faults, crowd, self._lesson, QUESTIONS, logs
         )
-        cluster = overview([*self.observer.hosts.values()], len(self._cluster.voters))
+        found = overview(self.observer.members, len(self._cluster.voters))
+        cluster = Cards(**vars(found), hosts=[*self.observer.hosts.values()])
         return PageState(time.time(), cluster, self.failover, [*users.problems.values()], traffic)
 
     def set_crowd(self, present: bool) -> None:
@@ -153,7 +155,6 @@ class Live:
         self._outage = last_outage(logs, changes, self.users.writes, shown.term if shown else 0) or self._outage
         if self._outage is None:
             return
-        found = failover(self._outage, logs, changes, self._cluster.readers)
-        # Steps become known one by one. Much later, they drop out of the recent logs.
-        if shown is None or (found.term, len(found.steps)) >= (shown.term, len(shown.steps)):
+        found = failover(self._outage, logs, changes)
+        if found and found.replaces(shown):
             self.failover = found

@@ -14,8 +14,10 @@ import grpc
 from tinysns.domain.events import Event
 from tinysns.local.cuts import Cut
 from tinysns.local.local_cluster import LocalCluster
+from tinysns.operators.overview import Member, Role, quorum_of
+from tinysns.operators.status import state_in
 from tinysns.play.slow_motion import Moment, StepKind
-from tinysns.play.state import MASTER, NETWORK, ROUTER, SLAVE, Host, Report, quorum_of
+from tinysns.play.state import MASTER, NETWORK, ROUTER, SLAVE, Host, Report
 from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime import recent_log
@@ -67,6 +69,10 @@ class Observer:
         """The pid of the master that was elected last, or 0 while it does not run."""
         return self.hosts[self._leader].pids[MASTER] if self._leader else 0
 
+    @property
+    def members(self) -> list[Member]:
+        return [host.member for host in self.hosts.values()]
+
     def refresh(self) -> None:
         """Query all masters for their reports. A master that has not answered the last query gets no second one."""
         for wanted in self._query.values():
@@ -85,11 +91,12 @@ class Observer:
         host = self._host(name)
         if host.on == on:
             return
-        host.on = on
         if on:
+            host.on = True
             self._cluster.revive_host(name)
         else:
             self._note_fault(host, StepKind.SWITCHED_OFF)
+            host.on = False
             for kind in reversed(host.pids):  # the master last, or its slave would start another one
                 self._kill(host, kind)
         self._on_change()
@@ -150,7 +157,7 @@ class Observer:
             _send(host.pids[kind], signal.SIGSTOP if paused else signal.SIGCONT)
 
     def _note_fault(self, host: Host, what: StepKind, kind: str = MASTER) -> None:
-        fault = Moment(time.time(), what, host.name)
+        fault = Moment(time.time(), what, host.name, self.members)
         if kind == MASTER:
             self.changes.append(fault)
         self._on_fault(fault, kind)
@@ -180,9 +187,10 @@ class Observer:
                     self._cluster.revive(revived)
 
     def _ended(self, host: Host, kind: str) -> None:
-        pid, host.pids[kind] = host.pids[kind], 0
+        pid = host.pids[kind]
         if pid not in self._killed:  # from a terminal, or by its slave
             self._note_fault(host, StepKind.KILLED, kind)
+        host.pids[kind] = 0
         self._killed.discard(pid)
         if kind == MASTER:
             host.silent = False
@@ -202,8 +210,9 @@ class Observer:
                     hangs = e.code() is grpc.StatusCode.DEADLINE_EXCEEDED  # else it is starting, or has ended
                     host.silent = hangs and pid == host.pids[MASTER] and not host.paused
                 else:
-                    before, host.report, host.silent = host.report, _report(status), False
-                    if host.cut_from and before and before.pid == pid and before.leads and not host.report.leads:
+                    before, host.report, host.silent = host.report, Report.of(state_in(status, status.address)), False
+                    has_led = before and before.pid == pid and before.leads
+                    if has_led and not host.report.leads and host in self._outnumbered():
                         self.changes.append(Moment(time.time(), StepKind.STEPPED_DOWN, host.name))
                 self._on_change()
 
@@ -213,19 +222,22 @@ class Observer:
             self._read_cuts()
             if any(host.report and host.report.leads for host in self._outnumbered()):
                 self.refresh()  # to see when it steps down
+            for name in (member.name for member in self.members if member.absence is Role.STARTING):
+                self._query[name].set()  # the next fault stores the cards, even if no page is open
             await asyncio.sleep(_POLL_SECONDS)
 
     def _read_cuts(self) -> None:
         if (found := self._cluster.cuts.read()) == self._cuts:
             return
         self._cuts, cuts = found, found.values()
+        before = self.members
         was_outnumbered = {host.name for host in self._outnumbered()}
         for name, host in self.hosts.items():
             host.cut_from = frozenset(o for o in self.hosts if any(c.stops(name, o) or c.stops(o, name) for c in cuts))
             host.is_cut_off = any(name in self._without_quorum(cut) for cut in cuts)
         now, outnumbered = time.time(), {host.name for host in self._outnumbered()}
         self.changes += (Moment(now, StepKind.RECONNECTED, name) for name in sorted(was_outnumbered - outnumbered))
-        faults = [Moment(now, StepKind.CUT_OFF, name) for name in sorted(outnumbered - was_outnumbered)]
+        faults = [Moment(now, StepKind.CUT_OFF, name, before) for name in sorted(outnumbered - was_outnumbered)]
         self.changes += faults
         if faults:
             self._on_fault(faults[0], NETWORK)
@@ -262,11 +274,6 @@ class Observer:
             self._term, self._leader = term, leader
             self.refresh()
         self._on_change()
-
-
-def _report(status: master_pb2.MasterStatus) -> Report:
-    leads = status.role == master_pb2.LEADER
-    return Report(status.pid, leads, status.serving, status.term, status.last_index, status.open_streams)
 
 
 def _send(pid: int, number: signal.Signals) -> None:

@@ -29,7 +29,7 @@ function show(next) {
   const unfit = [".watch", cluster.voters > 1 ? ".single" : ".several", ...cluster.voters % 2 ? [".even"] : []];
   if (!view) reveal(traffic, traffic ? unfit.join() : ".play");
   if (failover) showFailover(failover, view !== null);
-  $("outdated").hidden = !(failover && cluster.hosts.some(host => host.name === cluster.leader && host.report.term > failover.term));
+  $("outdated").hidden = !(failover && cluster.hosts.some(host => host.report?.term > failover.term));
   view = next;
   showStatus(view);
   showHosts(view);

@@ -7,12 +7,15 @@ from pathlib import Path
 
 from tinysns.client.errors import Unreachable
 from tinysns.domain.events import Event
-from tinysns.operators.status import ClusterStatus, MasterState, SlaveState, cluster_status, recent_log_of
+from tinysns.operators.evidence import overview_of
+from tinysns.operators.overview import overview
+from tinysns.operators.status import ClusterStatus, SlaveState, cluster_status, recent_log_of
 from tinysns.play.live import PageState
 from tinysns.play.slow_motion import Failover, logged_failover
-from tinysns.play.state import MASTER, ROUTER, SLAVE, Host, Report, overview
+from tinysns.play.state import MASTER, ROUTER, SLAVE, Cards, Host, Report
 
 _POLL_SECONDS = 1.0
+_NO_CARDS = Cards(**vars(overview((), 0)), hosts=())
 
 
 class RemoteCluster:
@@ -25,8 +28,9 @@ class RemoteCluster:
     def __init__(self, routers: Sequence[str], ca: Path | None, on_host: bool) -> None:
         self._routers, self._ca, self._on_host = routers, ca, on_host
         self._router_hosts: dict[str, str] = {}  # by address, because a router that is down does not return its host
-        self._hosts: list[Host] = []
-        self._voters, self._term, self._term_of_logs = 0, 0, 0
+        self._cards = _NO_CARDS
+        self._terms: list[int] = []  # of each master, at the last query
+        self._terms_of_logs: list[int] = []
         self._problems: Sequence[str] = ()
         self.failover: Failover | None = None
         self.changed = asyncio.Event()
@@ -35,7 +39,7 @@ class RemoteCluster:
         """The number of open pages."""
 
     def view(self, after_write: int) -> PageState:
-        return PageState(time.time(), overview(self._hosts, self._voters), self.failover, self._problems)
+        return PageState(time.time(), self._cards, self.failover, self._problems)
 
     async def watch(self) -> None:
         """Query the cluster until this is cancelled, but only while a page is open."""
@@ -46,20 +50,20 @@ class RemoteCluster:
                     await self.look()
                 except (Unreachable, OSError) as e:  # a playground deletes its CA certificate at the end
                     problem = f"cannot read {self._ca}: {e.strerror}" if isinstance(e, OSError) else str(e)
-                    self._hosts, self._problems = [], [problem]
+                    self._cards, self._problems = _NO_CARDS, [problem]
                 changed, self.changed = self.changed, asyncio.Event()
                 changed.set()
 
     async def look(self) -> None:
         """Query all processes once. Raise Unreachable if no router answers."""
         status = await cluster_status(self._routers, self._ca)
-        leader = status.leader
-        self._voters = len(status.voters) or len(status.masters)
-        self._hosts, self._problems = self._hosts_of(status), status.problems()
-        # Twice for each term, because some masters log it a moment later.
-        if self._on_host and leader and leader.term != self._term_of_logs:
-            await self._read_logs(status.slaves, status.readers)
-            self._term_of_logs, self._term = self._term, leader.term
+        self._cards = Cards(**vars(overview_of(status)), hosts=self._hosts_of(status))
+        self._problems = status.problems()
+        terms = [master.term for master in status.masters]
+        # Twice for each change, because some masters log a term a moment later.
+        if self._on_host and terms != self._terms_of_logs:
+            await self._read_logs(status)
+            self._terms_of_logs, self._terms = self._terms, terms
 
     def _hosts_of(self, status: ClusterStatus) -> list[Host]:
         hosts = {
@@ -67,22 +71,24 @@ class RemoteCluster:
                 master.name,
                 {MASTER: master.pid, SLAVE: slave.pid},
                 votes=master.name not in status.readers,
-                silent=bool(master.unreachable),
-                report=None if master.unreachable else _report(master),
+                report=None if master.unreachable else Report.of(master),
             )
             for master, slave in zip(status.masters, status.slaves, strict=True)
         }
+        hosts |= {name: Host(name, {MASTER: 0, SLAVE: 0}, name not in status.readers) for name in status.unreported}
         for router in status.routers:
             if router.name:
                 self._router_hosts[router.address] = router.name
-            name = self._router_hosts.get(router.address, router.address)
+            name = self._router_hosts.get(router.address) or status.host_of(router)
             hosts.setdefault(name, Host(name)).pids[ROUTER] = router.pid
         return [*hosts.values()]
 
-    async def _read_logs(self, slaves: Sequence[SlaveState], readers: Sequence[str]) -> None:
-        logs = await asyncio.gather(*(_events(slave) for slave in slaves))
-        events = {slave.name: log for slave, log in zip(slaves, logs, strict=True)}
-        self.failover = logged_failover(events, readers) or self.failover
+    async def _read_logs(self, status: ClusterStatus) -> None:
+        logs = await asyncio.gather(*(_events(slave) for slave in status.slaves))
+        events = {slave.name: log for slave, log in zip(status.slaves, logs, strict=True)}
+        events |= {name: [] for name in status.unreported}
+        if (found := logged_failover(events, status.readers)) and found.replaces(self.failover):
+            self.failover = found
 
 
 async def _events(slave: SlaveState) -> list[Event]:
@@ -93,7 +99,3 @@ async def _events(slave: SlaveState) -> list[Event]:
         return [event for entry in await recent_log_of(slave.address) if (event := entry.event) is not None]
     except Unreachable:
         return []
-
-
-def _report(master: MasterState) -> Report:
-    return Report(master.pid, master.leads, master.serving, master.term, master.last_index, master.open_streams)

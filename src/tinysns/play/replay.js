@@ -3,9 +3,8 @@
 const STEP_MS = 900;
 const replay = {failover: null, step: Infinity, timer: 0};  // Infinity: the last step, also when more become known
 
-function sentence({what, hosts, roles}, {old_term, term, leader, voters, steps}) {
+function sentence({what, hosts, roles}, {old_term, term, leader, steps}) {
   const who = names(hosts), verb = (one, many) => `${who} ${hosts.length > 1 ? many : one}`;
-  const running = voters.filter(host => ["standby", "searching", "candidate"].includes(roles[host])).length;
   const hasAsked = steps.some(step => step.what === "asked" && step.hosts.includes(leader));  // not logged after a timeout
   const oldLeader = Object.keys(roles).find(host => roles[host] === "old_leader");
   return {
@@ -14,8 +13,8 @@ function sentence({what, hosts, roles}, {old_term, term, leader, voters, steps})
     switched_off: `${verb("is", "are")} switched off`,
     paused: verb("is paused, and sends no heartbeats", "are paused, and send no heartbeats"),
     cut_off: verb("is cut off, and reaches no quorum", "are cut off, and reach no quorum"),
-    failed: verb("fails", "fail"),
-    no_quorum: `${running} of ${voters.length}: no quorum, so writes wait`,
+    failed: `${who} fails, or loses its quorum`,
+    no_quorum: "no quorum is left, so writes wait",
     started: verb("starts a new master", "start new masters"),
     resumed: `${verb("is", "are")} resumed${hosts.includes(oldLeader) ? `, and ${oldLeader} still calls itself leader` : ""}`,
     reconnected: `${verb("is", "are")} reconnected`,

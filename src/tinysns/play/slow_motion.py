@@ -2,16 +2,20 @@
 
 The playground sends a write after each fault. If that write is acknowledged without an election, the fault was
 harmless. So an outage begins with the first fault after the last write that the old leader acknowledged.
+
+The first row has the faults that the cards showed. Each step changes what is known of some masters, and
+operators/overview.py decides the roles. If the steps do not explain the winner's quorum, there is no replay.
 """
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from enum import StrEnum, auto
+from itertools import groupby
 from typing import TypeAlias
 
 from tinysns.domain.events import Elected, Event, FirstCommit
-from tinysns.play.state import Role, quorum_of
+from tinysns.operators.overview import Member, Overview, Role, Writes, overview
 from tinysns.play.users import Measured
 
 Logs: TypeAlias = Mapping[str, Sequence[Event]]
@@ -44,39 +48,14 @@ class StepKind(StrEnum):
     ANSWERED = auto()  # the client has the answer to the first of them
 
 
-FAULTS = {
+_ABSENCES = {
     StepKind.KILLED: Role.KILLED,
     StepKind.SWITCHED_OFF: Role.OFF,
-    StepKind.PAUSED: Role.PAUSED,
-    StepKind.CUT_OFF: Role.CUT_OFF,
     StepKind.FAILED: Role.SILENT,
-}
-_DOWN = (*FAULTS.values(), Role.OLD_LEADER)
-_ABSENT = (*_DOWN, Role.STARTING)
-_UP = {*Role} - {*_DOWN}
-# The roles in which a step is possible. In others, the master or the playground has noticed it too late, or the host
-# has a second fault.
-_POSSIBLE = {
-    StepKind.CUT_OFF: _UP,
-    StepKind.STARTED: {*_DOWN},
-    StepKind.RESUMED: {Role.PAUSED},
-    StepKind.RECONNECTED: {Role.CUT_OFF, Role.OLD_LEADER},
-    StepKind.STEPPED_DOWN: {Role.OLD_LEADER},
-    StepKind.LOST: _UP,
-    StepKind.ASKED: _UP,
-}
-# A cut outlasts the processes of its host, so these steps do not replace those of the master.
-_OF_NETWORK = (StepKind.CUT_OFF, StepKind.STEPPED_DOWN, StepKind.RECONNECTED)
-# After these steps, the old leader still calls itself leader.
-_UNNOTICED = (StepKind.PAUSED, StepKind.RESUMED, StepKind.CUT_OFF, StepKind.RECONNECTED)
-_ROLES = FAULTS | {
     StepKind.STARTED: Role.STARTING,
-    StepKind.RECONNECTED: Role.SEARCHING,
-    StepKind.STEPPED_DOWN: Role.CUT_OFF,
-    StepKind.LOST: Role.SEARCHING,
-    StepKind.ASKED: Role.CANDIDATE,
-    StepKind.ELECTED: Role.LEADER,
 }
+FAULTS = (StepKind.KILLED, StepKind.SWITCHED_OFF, StepKind.PAUSED, StepKind.CUT_OFF, StepKind.FAILED)
+_MAY_VOTE = (None, Role.STARTING, Role.SILENT)  # a master votes before it answers a query
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -86,6 +65,7 @@ class Moment:
     at: float
     what: StepKind
     host: str = ""
+    before: Sequence[Member] = field(default=(), compare=False)  # of a fault: what the cards showed
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,6 +101,10 @@ class Failover:
     voters: Sequence[str]
     steps: Sequence[Step]
 
+    def replaces(self, shown: "Failover | None") -> bool:
+        """Steps become known one by one. Much later, they drop out of the recent logs."""
+        return shown is None or (self.term, len(self.steps)) >= (shown.term, len(shown.steps))
+
 
 def last_outage(logs: Logs, changes: Sequence[Moment], writes: Sequence[Measured], after_term: int) -> Outage | None:
     """Return the last outage that a fault has caused and a later term has ended. `changes`: faults and returns."""
@@ -146,13 +130,14 @@ def logged_failover(logs: Logs, readers: Sequence[str] = ()) -> Failover | None:
         return None
     near = {host: [event for event in log if event.at < won.at + _LONGEST_SECONDS] for host, log in logs.items()}
     losses = (e.at - e.lost_ms / 1000 for _, e in _elected(near, won.term) if e.lost and e.lost_term == won.lost_term)
-    cause = Moment(min(losses), StepKind.FAILED, won.lost)
     present = {won.lost, *(host for host, _ in _elected(near, won.term))}
-    absent = [Moment(0.0, StepKind.FAILED, host) for host in logs if host not in present]
-    return failover(Outage(cause, won.lost, won.lost_term, won), near, [*absent, cause], readers)
+    members = (Member(host, host not in readers) for host in {**logs, won.lost: ()})
+    before = [m if m.name in present else replace(m, absence=Role.UNKNOWN, may_work=True) for m in members]
+    cause = Moment(min(losses), StepKind.FAILED, won.lost, before)
+    return failover(Outage(cause, won.lost, won.lost_term, won), near, ())
 
 
-def failover(outage: Outage, logs: Logs, changes: Sequence[Moment], readers: Sequence[str] = ()) -> Failover:
+def failover(outage: Outage, logs: Logs, changes: Sequence[Moment]) -> Failover | None:
     """Return the steps of this outage, and the returns of hosts until the next fault."""
     cause, answered_at = outage.cause, outage.answered_at or math.inf
     end = min((change.at for change in changes if change.what in FAULTS and change.at > answered_at), default=math.inf)
@@ -163,45 +148,93 @@ def failover(outage: Outage, logs: Logs, changes: Sequence[Moment], readers: Seq
     if cause.host == outage.old_leader:  # the other masters can notice its end before the playground does
         losses = (moment.at for moment in moments if moment.what is StepKind.LOST)
         began = min([began, *(at for at in losses if at > began - _LATE_SECONDS)])
-    roles = {host: _role_before(cause.at, host, log, changes, readers) for host, log in logs.items()}
-    steps = _Steps(roles | {outage.old_leader: Role.LEADER}, outage.old_leader, readers)
-    steps.add(0.0, cause.what, cause.host)
-    for moment in sorted(moments, key=lambda moment: (moment.at, [*StepKind].index(moment.what))):
-        if began <= moment.at < end:
-            steps.add(round((moment.at - began) * 1000, 1), moment.what, moment.host)
+    moments = [moment for moment in moments if began <= moment.at < end]
+    moments.sort(key=lambda moment: (moment.at, [*StepKind].index(moment.what)))
+    steps = _Steps(outage, [moment.host for moment in moments if moment.what is StepKind.FOLLOWED])
+    for (at, what), together in groupby([cause, *moments], key=lambda moment: (moment.at, moment.what)):
+        ms = 0.0 if len(steps.steps) == 1 else round((at - began) * 1000, 1)
+        steps.add(ms, what, [moment.host for moment in together])
+    leaders = [step.roles[step.hosts[0]] for step in steps.steps if step.what in (StepKind.LED, StepKind.ELECTED)]
+    if leaders != [Role.LEADER, Role.LEADER]:
+        return None
     return Failover(began, outage.old_term, outage.won.term, outage.won.leader, steps.voters, steps.steps)
 
 
 class _Steps:
-    """Takes moments in the order of time, and tracks the role of each host."""
+    """Takes moments in the order of time. `followers`: of the new leader, the earliest first."""
 
-    def __init__(self, roles: dict[str, Role], leader: str, readers: Sequence[str]) -> None:
-        self.voters = [host for host in roles if host not in readers]
-        self.steps = [Step(0.0, 0.0, StepKind.LED, [leader], roles)]
-        self._unaware = leader  # the old leader, as long as its master calls itself leader
-        self._following = set[str]()  # the hosts that follow the new leader
+    def __init__(self, outage: Outage, followers: Sequence[str]) -> None:
+        self._won, self._followers = outage.won, followers
+        before, old_leader = outage.cause.before, outage.old_leader
+        self.voters = [member.name for member in before if member.votes]
+        # A cut outlasts the processes of its host. At most one side has a quorum, so a set describes all cuts.
+        self._cut_off = {member.name for member in before if old_leader in member.cut_from}
+        self._members: dict[str, Member] = {}
+        for m in before:
+            leader = "" if m.absence or m.name in self._cut_off else old_leader
+            known = Member(m.name, m.votes, m.absence, m.may_work)
+            self._members[m.name] = replace(known, leader=leader, term=outage.old_term, serving=bool(leader))
+        self.steps = [Step(0.0, 0.0, StepKind.LED, [old_leader], dict(self._overview().roles))]
 
-    def add(self, ms: float, what: StepKind, host: str) -> None:
-        role, had_quorum = self.steps[-1].roles.get(host), self._has_quorum()
-        if what in _POSSIBLE and role not in _POSSIBLE[what]:
-            return
-        if what is StepKind.FOLLOWED:
-            if host in self._following:
-                return
-            self._following.add(host)
-            what = StepKind.BACK if role in _ABSENT else what
-        if host == self._unaware and what not in _UNNOTICED:
-            self._unaware = ""
-        for step in self.steps[self._place(ms, what, host) :]:
-            if host and host == self._unaware and what is not StepKind.PAUSED:
-                step.roles[host] = Role.OLD_LEADER
-            elif host:
-                step.roles[host] = _ROLES.get(what, Role.STANDBY if host in self.voters else Role.READER)
+    def add(self, ms: float, what: StepKind, hosts: Sequence[str]) -> None:
+        had_quorum = self._overview().writes is not Writes.AWAIT_QUORUM
+        for host in hosts:
+            was_away = host and (self._members[host].absence or self._members[host].leads)
+            if host and not self._apply(what, self._members[host]):
+                continue
+            index = self._place(ms, StepKind.BACK if what is StepKind.FOLLOWED and was_away else what, host)
+            self.steps[-1].roles = dict(self._overview().roles)
+            for step in self.steps[index:-1]:
+                step.roles[host] = self.steps[-1].roles[host]
+        may_have_quorum = any(member.may_work for member in self._members.values())
+        if had_quorum and self._overview().writes is Writes.AWAIT_QUORUM and not may_have_quorum:
+            for name, member in self._members.items():
+                if not (member.leads and (member.absence or name in self._cut_off)):  # that one has a step of its own
+                    self._members[name] = replace(member, leader="", serving=False)
+            self.steps.append(Step(ms, ms, StepKind.NO_QUORUM, [], dict(self._overview().roles)))
+
+    def _apply(self, what: StepKind, member: Member) -> bool:
+        """Return False for a step that is noticed too late, or that a second fault of its host hides."""
+        name, won = member.name, self._won
+        match what:
+            case StepKind.CUT_OFF | StepKind.RECONNECTED:
+                self._cut_off = self._cut_off | {name} if what is StepKind.CUT_OFF else self._cut_off - {name}
+                return not member.absence
+            case _ if what in _ABSENCES:
+                member = Member(name, member.votes, _ABSENCES[what])
+            case StepKind.PAUSED:
+                member = replace(member, absence=Role.PAUSED)
+            case StepKind.RESUMED if member.absence is Role.PAUSED:
+                member = replace(member, absence=None)
+            case StepKind.STEPPED_DOWN if member.leads and not member.absence:
+                member = replace(member, leader="", serving=False)
+            case StepKind.LOST | StepKind.ASKED if self._takes_part(member):
+                member = Member(name, member.votes, asks_for_votes=what is StepKind.ASKED)
+            case StepKind.ELECTED | StepKind.FOLLOWED if self._takes_part(member) and member.term < won.term:
+                member = Member(name, member.votes, leader=won.leader, term=won.term, serving=True)
+            case _:
+                return False
+        self._members[name] = member
         if what is StepKind.ELECTED:
-            self._depose(but=host)
-        if had_quorum and not self._has_quorum() and what is not StepKind.CUT_OFF:  # that step says it already
-            self._place(ms, StepKind.NO_QUORUM, "")
-            self._depose()
+            self._count_votes()
+        return True
+
+    def _takes_part(self, member: Member) -> bool:
+        return member.absence in _MAY_VOTE and member.name not in self._cut_off
+
+    def _count_votes(self) -> None:
+        """Votes are not logged. If the winner needs masters that were away, those that follow first have voted."""
+        self._members = {name: replace(m, serving=True, asks_for_votes=False) for name, m in self._members.items()}
+        for member in (self._members[name] for name in self._followers):
+            found = self._overview()
+            is_needed = not found.leader or found.running < found.quorum
+            if is_needed and member.votes and member.term < self._won.term and self._takes_part(member):
+                self._members[member.name] = Member(member.name, serving=True)
+
+    def _overview(self) -> Overview:
+        everyone, members = frozenset(self._members), self._members.values()
+        cut = [replace(m, cut_from=everyone - {m.name}) if m.name in self._cut_off else m for m in members]
+        return overview(cut, len(self.voters))
 
     def _place(self, ms: float, what: StepKind, host: str) -> int:
         """Add the host to a step, and return its index. All masters lose a leader in one step, and follow in one."""
@@ -217,27 +250,6 @@ class _Steps:
         if host:
             self.steps[index].hosts.append(host)
         return index
-
-    def _has_quorum(self) -> bool:
-        roles = self.steps[-1].roles
-        return sum(roles[host] not in _ABSENT for host in self.voters) >= quorum_of(len(self.voters))
-
-    def _depose(self, but: str = "") -> None:
-        roles = self.steps[-1].roles
-        roles |= {host: Role.SEARCHING for host, role in roles.items() if role is Role.LEADER and host != but}
-
-
-def _role_before(at: float, host: str, log: Sequence[Event], changes: Sequence[Moment], readers: Sequence[str]) -> Role:
-    earlier = [change for change in changes if change.host == host and change.at < at]
-    last = max((change for change in earlier if change.what not in _OF_NETWORK), default=None)
-    last_of_network = max((change for change in earlier if change.what in _OF_NETWORK), default=None)
-    if last and last.what in FAULTS:
-        return FAULTS[last.what]
-    if last_of_network and last_of_network.what is not StepKind.RECONNECTED:
-        return Role.CUT_OFF
-    if last and last.what is StepKind.STARTED and not any(isinstance(e, Elected) and last.at < e.at < at for e in log):
-        return Role.STARTING
-    return Role.READER if host in readers else Role.STANDBY
 
 
 def _logged(outage: Outage, logs: Logs) -> Iterator[Moment]:

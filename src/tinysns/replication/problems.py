@@ -3,6 +3,8 @@
 A busy event loop is never the reason. A disk is stalled if a system call of the log thread has not returned, by the
 thread's own record. Contact is lost if the native member has known no leader for two election timeouts. The leader
 decides whether a member steps aside (native/member/src/lag.rs).
+
+No sentence has a duration: slaves and clients keep a sentence for as long as its problem lasts.
 """
 
 import asyncio
@@ -88,7 +90,7 @@ class Problems:
             self._contact = ""
             self.close()
         elif self._timer is None and not self._contact:
-            self._wait(self._loop.time())
+            self._wait()
         elif fetching and self._contact:
             self._contact = f"{self._name} is too far behind and is fetching a snapshot"
 
@@ -107,7 +109,7 @@ class Problems:
             stalled = DiskStalled(folder=str(self._settings.data), seconds=round(health.stalled_seconds, 1))
             if stalled.seconds:
                 log.warning(stalled)
-            self.disk = f"{self._name}: {stalled.sentence}"
+            self.disk = f"{self._name}: a write to {stalled.folder} has not returned"
         else:
             self._describe_space(status.free_bytes, status.free_inodes, is_news=True)
 
@@ -136,18 +138,17 @@ class Problems:
             self._timer.cancel()
             self._timer = None
 
-    def _wait(self, since: float) -> None:
-        self._timer = self._loop.call_later(self._grace_seconds, self._waited, since)
+    def _wait(self) -> None:
+        self._timer = self._loop.call_later(self._grace_seconds, self._waited)
 
-    def _waited(self, since: float) -> None:
+    def _waited(self) -> None:
         self._timer = None
-        seconds = self._loop.time() - since
         if self._fetching:
-            self._contact = f"{self._name} is too far behind and has been fetching a snapshot for {seconds:.1f} s"
+            self._contact = f"{self._name} is too far behind and is fetching a snapshot"
         elif self._node.status().leader:  # the View event is still queued: this event loop was late, not the leader
-            self._wait(since)
+            self._wait()
         else:
-            self._contact = self._outside() or f"{self._name} has had no contact with a leader for {seconds:.1f} s"
+            self._contact = self._outside() or f"{self._name} has no contact with a leader"
         self._changed()
 
     def _outside(self) -> str:

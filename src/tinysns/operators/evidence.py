@@ -1,0 +1,71 @@
+"""Turn the answers of processes into the input of overview.py. Routers supply the evidence about the network."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from tinysns.client._links.reasons import _NOT_LISTENING
+from tinysns.operators.overview import Member, Overview, Role, overview
+from tinysns.operators.states import MasterState
+
+if TYPE_CHECKING:
+    from tinysns.operators.status import ClusterStatus
+
+
+def overview_of(cluster: "ClusterStatus") -> Overview:
+    members = members_of(cluster)
+    if all(member.absence for member in members):  # only masters know which of them vote
+        return overview(members, 0)
+    return overview(members, len(cluster.voters) or sum(member.votes for member in members))
+
+
+def members_of(cluster: "ClusterStatus") -> list[Member]:
+    """Return one member for each name. While a host changes its address, the master that answers counts."""
+    listed, voters, removed = cluster.listed, cluster.voters, cluster.removed
+    masters = {m.name: m for m in sorted(cluster.masters, key=lambda m: not m.unreachable) if m not in removed}
+    nodes = {name: one.node for name, one in listed.items()} | {name: m.node for name, m in masters.items() if m.node}
+    names = {node: name for name, node in nodes.items() if node}
+    cuts = _cuts(cluster, masters)
+    members = []
+    for name in sorted({*masters, *cluster.unreported}):
+        votes = nodes[name] in voters if voters and name in nodes else name not in cluster.readers
+        member = Member(name, votes, cut_from=frozenset(other for other in masters if {name, other} in cuts))
+        master = masters.get(name)
+        if master is None or master.unreachable:
+            may_work = master is None or master.unreachable != _NOT_LISTENING or is_connected(cluster, master)
+            members.append(replace(member, absence=Role.SILENT, may_work=may_work))
+        else:
+            members.append(with_answer(member, master, names))
+    return members
+
+
+def with_answer(member: Member, master: MasterState, names: Mapping[int, str]) -> Member:
+    """Add what the master reports. `names`: of the hosts, by node id."""
+    return replace(
+        member,
+        leader=member.name if master.leads else names.get(master.leader, ""),
+        term=master.term,
+        serving=master.serving,
+        aside=master.aside,
+        refuses_posts=master.serving and bool(master.problem),
+    )
+
+
+def is_connected(cluster: "ClusterStatus", master: MasterState) -> bool:
+    """Whether any router receives the reports of this master."""
+    return any(m.connected and m.address == master.address for r in cluster.all_routers for m in r.masters)
+
+
+def _cuts(cluster: "ClusterStatus", masters: dict[str, MasterState]) -> list[set[str]]:
+    """Return the pairs of hosts that answer, although the router of one lacks the master of the other.
+
+    Routers use other ports than consensus. So this counts only if one of the two masters has lost its leader.
+    """
+    answering = {name: master for name, master in masters.items() if not master.unreachable}
+    lost = {name for name, master in answering.items() if not master.leader and not master.serving}
+    cuts = []
+    for router in cluster.all_routers:
+        connected = {m.name for m in router.masters if m.connected}
+        if router.name in connected & answering.keys():  # else it is starting
+            cuts += [{router.name, other} for other in answering.keys() - connected if lost & {router.name, other}]
+    return cuts

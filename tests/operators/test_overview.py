@@ -1,0 +1,176 @@
+"""The overview and the problems are true for each combination of faults, whichever hosts the observer reaches."""
+
+import random
+import re
+from collections.abc import Collection
+from dataclasses import dataclass, replace
+
+import pytest
+
+from tinysns.operators.evidence import overview_of
+from tinysns.operators.health import problems_of
+from tinysns.operators.overview import Member, Role, Writes, overview
+from tinysns.operators.states import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
+from tinysns.operators.status import ClusterStatus, state_in
+from tinysns.wire.v1 import master_pb2
+
+
+@dataclass(frozen=True)
+class World:
+    """A cluster that has settled after its faults. Hosts are numbers from 1, and the readers come last."""
+
+    voters: int = 4
+    readers: int = 0
+    off: Collection[int] = ()
+    hung: Collection[int] = ()
+    hidden: Collection[int] = ()  # only from the observer
+    cut: Collection[int] = ()
+    cuts_routers: bool = True  # else the cut affects only consensus
+    is_playground: bool = False
+
+    @property
+    def hosts(self) -> range:
+        return range(1, self.voters + self.readers + 1)
+
+    @property
+    def up(self) -> set[int]:
+        return {*self.hosts} - {*self.off, *self.hung}
+
+    @property
+    def working(self) -> set[int]:
+        sides = self.up & {*self.cut}, self.up - {*self.cut}
+        return next((side for side in sides if 2 * sum(n <= self.voters for n in side) > self.voters), set())
+
+    def status(self) -> ClusterStatus:
+        first, *others = map(self._router, self.hosts[: self.voters])
+        masters, slaves = map(self._master, self.hosts), map(self._slave, self.hosts)
+        return ClusterStatus((first,), tuple(masters), tuple(slaves), tuple(others))
+
+    def silence(self, n: int) -> str:
+        if n in (*self.hung, *self.hidden):
+            return "no answer in time"
+        return "nothing listens there" if n in self.off else ""
+
+    def _address(self, n: int, port: int) -> str:
+        return f"127.0.0.1:{port}{n}" if self.is_playground else f"10.0.0.{n}:{port}"
+
+    def _master(self, n: int) -> MasterState:
+        master = MasterState(self._address(n, 3011), self.silence(n), f"h{n}")
+        if master.unreachable:
+            return master
+        listed = tuple(ListedMaster(f"h{m}", m, m > self.voters) for m in self.hosts)
+        voters, learners = tuple(self.hosts[: self.voters]), tuple(self.hosts[self.voters :])
+        master = replace(master, node=n, reader=n in learners, listed=listed, voters=voters, learners=learners)
+        if n not in self.working:
+            return replace(master, term=1, problem=f"h{n} has no contact with a leader")
+        leader = min(self.working)
+        return replace(master, term=2, serving=True, leader=leader, role="leader" if n == leader else "follower")
+
+    def _slave(self, n: int) -> SlaveState:
+        state = "serving" if n in self.working else "unwell"
+        return SlaveState(self._address(n, 3012), self.silence(n), f"h{n}", state=state)
+
+    def _router(self, n: int) -> RouterState:
+        if self.silence(n):
+            return RouterState(self._address(n, 3010), self.silence(n))
+        near = {m for m in self.up if (m in self.cut) == (n in self.cut) or not self.cuts_routers}
+        masters = tuple(KnownMaster(self._address(m, 3011), f"h{m}", m in near) for m in self.hosts)
+        return RouterState(self._address(n, 3010), name=f"h{n}", masters=masters)
+
+
+def random_world(seed: int) -> World:
+    chance = random.Random(seed)
+    size = World(chance.randint(1, 5), chance.randint(0, 2))
+    faults = ([n for n in size.hosts if chance.random() < share] for share in (0.15, 0.1, 0.15, 0.25))
+    return World(size.voters, size.readers, *faults, chance.random() < 0.8, chance.random() < 0.5)
+
+
+def test_no_statement_is_false_and_no_host_has_two_lines() -> None:
+    for world in map(random_world, range(1500)):
+        status, working = world.status(), world.working
+        found, problems = overview_of(status), [*problems_of(status)]
+        seen = {n for n in working if not world.silence(n)}
+        assert found.leader == (f"h{min(working)}" if seen else ""), world
+        serving = {name for name, role in found.roles.items() if role in (Role.LEADER, Role.STANDBY, Role.READER)}
+        assert serving == {f"h{n}" for n in seen}, world
+        if found.writes is Writes.UNKNOWN:
+            assert world.hidden or world.hung, world
+        else:
+            assert (found.writes is Writes.SUCCEED) is bool(working), world
+        if found.spare_voters >= 0 or "may fail" in found.detail:
+            assert found.quorum <= found.running <= sum(n <= world.voters for n in working), world
+        assert found.leader or problems[0].sentence == found.cause, world
+        named = [problem.host for problem in problems[0 if found.leader else 1 :]]
+        affected = {f"h{n}" for n in world.hosts if n not in seen}
+        assert len(named) == len({*named}), world
+        assert {f"h{n}" for n in world.hosts if world.silence(n)} <= {*named} <= affected, world
+        assert not found.leader or {*named} == affected, world
+        assert all(p.spares_quorum for p in problems) is (seen >= {*world.hosts[: world.voters]}), world
+        unfit = "playbook|firewall|sns why|127.0.0.1" if world.is_playground else "playground"
+        assert not any(re.search(unfit, problem.next_step) for problem in problems), world
+
+
+@pytest.mark.parametrize(
+    ("world", "headline", "first", "lines"),
+    [
+        (World(off=[3, 4]), "2 of 4: no quorum", "no master leads, .* 2 of 4 hosts can be reached", 3),
+        (World(cut=[1, 2]), "2 of 4: no quorum", "no master leads, .* 2 of 4 hosts can reach each other", 5),
+        (World(cut=[1, 2], cuts_routers=False), "4 of 4: no leader", "no master leads, .* no election", 1),
+        (World(cut=[1]), "3 of 4: h2 leads", "h1 is cut off from h2, h3, h4", 1),
+        (World(hidden=[1]), "3 of 4: h1 leads", "h1 does not answer here, but a router is connected", 1),
+        (World(cut=[1], hidden=[2, 3, 4]), "1 of 4: leader unknown", "the leader is unknown", 5),
+    ],
+)
+def test_the_cause_comes_first(world: World, headline: str, first: str, lines: int) -> None:
+    problems = world.status().problems()
+    assert (overview_of(world.status()).headline, len(problems)) == (headline, lines)
+    assert re.match(first, problems[0])
+
+
+@pytest.mark.parametrize(
+    "problem",
+    ["h1 has had no contact with a leader", "h1 has been fetching a snapshot", "h1: a write to /d has not returned"],
+)
+def test_the_frozen_duration_of_an_earlier_release_is_dropped(problem: str) -> None:
+    master = state_in(master_pb2.MasterStatus(problem=f"{problem} for 0.8 s"), "")
+    assert (master.problem, master.lacks_only_a_leader) == (problem, "leader" in problem)
+
+
+def member(name: str, leader: str = "h1", term: int = 2, **more: object) -> Member:
+    return replace(Member(name, leader=leader, term=term, serving=True), **more)
+
+
+def test_a_master_that_reports_to_lead_is_no_leader_without_a_quorum_of_voters() -> None:
+    members = [member("h1"), member("h2", absence=Role.OFF), member("h3"), member("h4", votes=False)]
+    assert [*overview(members, 3).roles.values()] == [Role.LEADER, Role.OFF, Role.STANDBY, Role.READER]
+    members[2] = member("h3", absence=Role.PAUSED)
+    found = overview(members, 3)
+    assert (found.leader, found.running, found.roles["h1"]) == ("", 1, Role.SEARCHING)
+
+
+def test_a_replaced_leader_is_none_even_before_it_knows() -> None:
+    found = overview([member("h1"), member("h2", "h2", 3), member("h3", "h2", 3)], 3)
+    assert [*found.roles.values()] == [Role.OLD_LEADER, Role.LEADER, Role.STANDBY]
+
+
+def test_only_voters_that_reach_each_other_count_for_a_quorum() -> None:
+    far = frozenset({"h3", "h4"})
+    found = overview([member("h1", cut_from=far), member("h2", cut_from=far), member("h3"), member("h4")], 4)
+    assert (found.leader, found.running) == ("", 2)
+    assert [*found.roles.values()] == [Role.OLD_LEADER, *[Role.CUT_OFF] * 3]
+
+
+@pytest.mark.parametrize(
+    ("change", "role", "spare", "writes"),
+    [
+        ({"cut_from": frozenset({"h2"})}, Role.STANDBY, 1, Writes.SUCCEED),
+        ({"cut_from": frozenset({"h1"})}, Role.CUT_OFF, 0, Writes.SUCCEED),
+        ({"serving": False, "aside": True}, Role.ASIDE, 1, Writes.SUCCEED),
+        ({"serving": False}, Role.REFUSING, 0, Writes.SUCCEED),
+        ({"leader": "", "term": 9}, Role.SEARCHING, 0, Writes.SUCCEED),
+        ({"refuses_posts": True}, Role.STANDBY, 1, Writes.REFUSED),
+    ],
+)
+def test_one_standby_does_not_depose_the_leader(change: dict, role: Role, spare: int, writes: Writes) -> None:
+    found = overview([member("h1"), member("h2"), member("h3", **change)], 3)
+    assert (found.leader, found.roles["h3"], found.spare_voters, found.writes) == ("h1", role, spare, writes)
