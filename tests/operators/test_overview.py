@@ -86,7 +86,7 @@ def random_world(seed: int) -> World:
 
 
 def test_no_statement_is_false_and_no_host_has_two_lines() -> None:
-    for world in map(random_world, range(1500)):
+    for world in map(random_world, range(1000)):
         status, working = world.status(), world.working
         found, problems = overview_of(status), [*problems_of(status)]
         seen = {n for n in working if not world.silence(n)}

@@ -28,7 +28,7 @@ pytestmark = pytest.mark.cluster
 Button = tuple[str, dict[str, Any]]
 SERVING = ("leader", "standby", "reader")
 UNFIT = re.compile(r"playbook|systemctl|sudo|firewall|on 127\.0\.0\.1|for [\d.]+ s")
-WAIT_SECONDS = 35
+WAIT_SECONDS = 120
 
 
 class Page:

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from tinysns.client._links.reasons import _NOT_LISTENING
+from tinysns.client._links.reasons import NOT_LISTENING
 from tinysns.operators.overview import Member, Overview, Role, overview
 from tinysns.operators.states import MasterState
 
@@ -32,7 +32,7 @@ def members_of(cluster: "ClusterStatus") -> list[Member]:
         member = Member(name, votes, cut_from=frozenset(other for other in masters if {name, other} in cuts))
         master = masters.get(name)
         if master is None or master.unreachable:
-            may_work = master is None or master.unreachable != _NOT_LISTENING or is_connected(cluster, master)
+            may_work = master is None or master.unreachable != NOT_LISTENING or is_connected(cluster, master)
             members.append(replace(member, absence=Role.SILENT, may_work=may_work))
         else:
             members.append(with_answer(member, master, names))

@@ -113,7 +113,7 @@ def _of_processes(cluster: "ClusterStatus", found: Overview) -> Iterator[Problem
         yield from _of_members(cluster, cluster.leader)
     for master, slave in sorted(pairs, key=lambda pair: (pair[0].lacks_only_a_leader, pair[0].serving)):
         if not master.unreachable:
-            problems = *_of_refusal(cluster, found, master), *_of_reports(cluster, found, master, slave)
+            problems = *_of_refusal(cluster, found, master), *_of_reports(cluster, master, slave)
             yield from of_host(master.name or master.address, problems)
 
 
@@ -173,16 +173,14 @@ def _of_refusal(cluster: "ClusterStatus", found: Overview, master: "MasterState"
         yield Problem(master.problem, _AGAIN + advice.reconnect)
 
 
-def _of_reports(
-    cluster: "ClusterStatus", found: Overview, master: "MasterState", slave: "SlaveState"
-) -> Iterator[Problem]:
+def _of_reports(cluster: "ClusterStatus", master: "MasterState", slave: "SlaveState") -> Iterator[Problem]:
     """Yield what routers and the slave lack from a master that answers. A router that is cut off lacks all reports."""
     name = master.name or master.address
     inspect = cluster.advice.inspect.format(name)
     for sentence in master.router_problems:
         yield Problem(f"the master {name} cannot report to a router: {sentence}", inspect)
     for router in cluster.all_routers if master.serving else ():
-        is_cut_off = found.roles.get(router.name) is Role.CUT_OFF and router.name not in cluster.readers
+        is_cut_off = any(m.name == router.name and m.lacks_only_a_leader and not m.reader for m in cluster.masters)
         has_reports = any(m.connected and m.address == master.address for m in router.masters)
         if not (router.unreachable or is_cut_off or has_reports):
             sentence = f"{_title(cluster, router)} has no connection to the master {name}"

@@ -8,7 +8,7 @@ import grpc
 from tinysns.client.errors import Unreachable
 
 NO_ANSWER = "no answer in time"
-_NOT_LISTENING = "nothing listens there"
+NOT_LISTENING = "nothing listens there"
 _NO_ROUTE = "no route to that address"
 # The words of gRPC for a connection that has ended.
 _LOST = re.compile("Connection reset|Broken pipe|GOAWAY|RST_STREAM|Cancelling all calls|ping timeout|End of TCP")
@@ -17,7 +17,7 @@ _LOST = re.compile("Connection reset|Broken pipe|GOAWAY|RST_STREAM|Cancelling al
 def no_router_answers(replies: Mapping[str, str]) -> Unreachable:
     """Return the error for the case that all routers have failed. `replies`: the reason for each address."""
     error = Unreachable(f"no router answers (tried {'; '.join(map(': '.join, replies.items()))})")
-    error.nobody_there = {NO_ANSWER, _NOT_LISTENING, _NO_ROUTE}.issuperset(replies.values())
+    error.nobody_there = {NO_ANSWER, NOT_LISTENING, _NO_ROUTE}.issuperset(replies.values())
     return error
 
 
@@ -31,7 +31,7 @@ def reason(error: grpc.aio.AioRpcError) -> str:
     if "CERTIFICATE_VERIFY_FAILED" in details or "Verification" in details:
         return "cannot verify its certificate; check the CA file and the port"
     if "refused" in details:
-        return _NOT_LISTENING
+        return NOT_LISTENING
     if "unreachable" in details.lower() or "No route" in details:
         return _NO_ROUTE
     if error.code() is grpc.StatusCode.UNIMPLEMENTED or "HTTP/2" in details:
