@@ -88,7 +88,7 @@ def test_why_answers_while_all_processes_are_dead() -> None:
     assert found["leads"].startswith("unknown: the master of this host does not answer; the last one was h3 since ")
     assert found["slave"] == f"does not answer: {dead}"
     assert found["master"].startswith(f"does not answer: {dead}; the last one ended ")
-    assert "other masters unknown" in found["log"]
+    assert "applied unknown; other masters unknown" in found["log"]
 
 
 @pytest.mark.parametrize("tries_again", [False, True])

@@ -259,7 +259,7 @@ async def test_a_leader_whose_disk_stalls_hands_over_and_comes_back(tmp_path: Pa
         with disk.frozen():
             pending = asyncio.ensure_future(leader.write(5, 2, Login("bob")))
             await until(lambda: cluster.leader is not leader and cluster.leader is not None, "another one leads")
-            with pytest.raises(NotServing, match="has not returned$"):
+            with pytest.raises(NotServing, match=r"has not returned$"):
                 await pending
             other = cluster.leader
             assert (await other.write(5, 2, Login("bob"))).outcome in (Outcome.DONE, Outcome.WELCOME_BACK)
@@ -326,7 +326,7 @@ async def test_without_a_quorum_a_member_refuses_instead_of_letting_clients_hang
         leader = await cluster.settled()
         for member in [m for m in cluster.alive if m is not leader]:
             await member.kill()
-        with pytest.raises(NotServing, match="no contact with a leader$"):
+        with pytest.raises(NotServing, match=r"no contact with a leader$"):
             await leader.write(5, 1, Login("ann"))
         with pytest.raises(NotServing):
             await leader.replica.read_barrier()

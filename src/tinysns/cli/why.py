@@ -285,7 +285,9 @@ def _reason(election: recent_log.Entry, earlier: Sequence[recent_log.Entry]) -> 
         return election.event.reason
     previous = next((entry for entry in reversed(earlier) if entry.leader), None)
     if previous is not None and previous.pid == election.pid:
-        return f"{previous.leader} has handed over, or other masters have lost it first; `sns logs` shows which"
+        has_led = isinstance(previous.event, Elected) and previous.event.here
+        other_reason = "has lost its quorum" if has_led else "other masters have lost it first"
+        return f"{previous.leader} has handed over, or {other_reason}; `sns logs` shows which"
     if previous is None or not (isinstance(previous.event, Elected) and previous.event.here):
         return "unknown: this is the first leader since this master started; `sns logs` shows the election"
     for entry in reversed(earlier):
@@ -324,7 +326,8 @@ def _last_end(known: Known, kind: str) -> str:
 
 def _positions(known: Known) -> str:
     if known.router.unreachable:
-        return f"applied {known.master.applied_index}; other masters unknown: {known.router.address} does not answer"
+        applied = "unknown" if known.master.unreachable else known.master.applied_index
+        return f"applied {applied}; other masters unknown: {known.router.address} does not answer"
     newest = max((master.applied_index for master in known.router.masters), default=0)
     found = []
     for master in known.router.masters:
