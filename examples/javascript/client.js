@@ -25,20 +25,20 @@ const TEMPORARY = [CANCELLED, DEADLINE_EXCEEDED, INTERNAL, RESOURCE_EXHAUSTED, U
 
 // Calls `work` with the leader, then with the other masters in turn, until it returns a result.
 async function onAnyMaster(work) {
-  for (let attempt = 0, asked = 0; ; await sleep(50)) {
-    const address = routers[asked % routers.length];
+  for (let attempt = 0, unanswered = 0; ; attempt++, await sleep(50)) {
+    const address = routers[attempt % routers.length]; // in turn: one that is cut off knows only its own master
     const router = new Router(address, plaintext);
     let master;
     try {
       const route = await promisify(router.getRoute).call(router, { router: address }, within(2000));
       routers.push(...route.routers.filter((other) => !routers.includes(other))); // for when this one fails
       const masters = [route.primary, ...route.backups].filter(Boolean);
-      master = new Sns(masters[attempt++ % masters.length], plaintext);
+      master = new Sns(masters[attempt % masters.length], plaintext);
       const result = await work(master, route);
       if (result) return result;
     } catch (error) {
       if (!TEMPORARY.includes(error.code)) throw error;
-      if (!master && ++asked === routers.length) console.error(`waiting for a router: ${error.details}`);
+      if (!master && ++unanswered === routers.length) console.error(`waiting for a router: ${error.details}`);
     } finally {
       router.close();
       master?.close();
