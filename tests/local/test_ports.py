@@ -44,7 +44,7 @@ with local_cluster.LocalCluster(pathlib.Path.cwd()) as cluster:
 """
         return subprocess.check_output([sys.executable, "-c", program], cwd=tmp_path, text=True)
 
-    only_the_last_block = "bind = ports._bound; ports._bound = lambda port: bind(port if port == 31_000 else {})"
+    only_the_last_block = "bind = ports._bound; ports._bound = lambda port: bind(port if port >= 31_000 else {})"
     with socket.create_server(("127.0.0.1", 0)) as taken:
         first = routers(only_the_last_block.format(taken.getsockname()[1]))
     assert routers("") == first
