@@ -19,4 +19,8 @@ restore_replaces: {description: Id of the cluster whose data `restore.yml` may r
 rotate_until: {description: '`introduce` ends `rotate_certificates.yml` when all processes also trust the new CA'}
 skip_unreachable: {default: false, description: Continue without hosts that do not answer}
 upgrade_budget_ms: {default: 5000, description: Longest pause of a client in ms before `upgrade.yml` rolls back}
-verify_seconds: {default: 60, description: Seconds that a playbook waits at its end for a healthy cluster}
+verify_seconds:
+  default: 60
+  description: >-
+    Least number of seconds that a playbook waits at its end for a healthy cluster. It repeats its check this many
+    times, with pauses of 1 s

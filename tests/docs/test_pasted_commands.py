@@ -129,9 +129,9 @@ def test_the_tutorial_loses_the_quorum_and_then_posts_during_a_cut(playground: P
 
 def test_the_lesson_of_the_tutorial_loses_a_post_only_without_the_rule(playground: Playground) -> None:
     without, with_rule = " ".join(playground.user.paste(STEPS[-1]).split()).split("With the rule")
-    assert {"missing", "nothing wrong"} <= set(inline_code(TUTORIAL))
-    assert ("missing" in without, "nothing wrong" in without) == (True, False)
-    assert ("missing" in with_rule, "nothing wrong" in with_rule) == (False, True)
+    assert {"a lost post", "nothing wrong"} <= set(inline_code(TUTORIAL))
+    assert ("a lost post" in without, "nothing wrong" in without) == (True, False)
+    assert ("a lost post" in with_rule, "nothing wrong" in with_rule) == (False, True)
 
 
 def test_the_commands_of_the_user_guide_work(playground: Playground) -> None:

@@ -25,7 +25,8 @@ argument_specs:
         type: int
         default: 60
         description: >-
-          Seconds that a restarted master can take to serve and catch up, before the playbook fails (1 to 86400)
+          Least number of seconds that a playbook waits for a restarted master to serve and catch up. It repeats its
+          check this many times, with pauses of 1 s, so the real wait is longer (1 to 86400)
         example: 90
       slave_near_entries:
         type: int
