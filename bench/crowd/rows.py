@@ -43,4 +43,5 @@ def label_of(row: str, sizes: Mapping[str, float]) -> str:
 
 def result_of(row: str, entry: Entry) -> str:
     values = {name: number(value) for name, value in (entry.parts | {"value": entry.p50}).items()}
-    return cell(entry) if entry.failed else ROWS[row][1].format_map(values)
+    clients = f"; clients' CPU time: {values[CLIENTS_CPU]} s" if CLIENTS_CPU in values else ""
+    return cell(entry) if entry.failed else ROWS[row][1].format_map(values) + clients

@@ -12,14 +12,14 @@ from bench.results import Results, number
 from bench.scale import table as scale_table
 from bench.tables import paragraphs, table
 
-_CROWD_ROWS = ("kill", "stop", "standby", "no_router", "course", "many", "idle", "catch_up", "written")
+_CROWD_ROWS = ("no_fault", "kill", "stop", "standby", "no_router", "course", "many", "idle", "catch_up", "written")
 _MILLION_ROWS = ("large_memory", "large_calls", "large_backup", "large_rebuild")
 _CHART = "scaling.svg"
 
 
 def peers(result: Result) -> Iterator[Block]:
     found = result.results
-    text = paragraphs(result.stamp.code, peers_table.comparison(found), peers_table.versions(found))
+    text = paragraphs(result.stamp.heading, peers_table.comparison(found), peers_table.versions(found))
     yield Block(FIGURES, "peers", text)
 
 
@@ -29,7 +29,7 @@ def lab(result: Result) -> Iterator[Block]:
         f"A first login takes {number(usual.p50)} ms, or {number(without_router.p50)} ms while the router is stopped"
         f" (medians of {usual.runs})."
     )
-    yield Block(FIGURES, "lab", paragraphs(result.stamp.code, text))
+    yield Block(FIGURES, "lab", paragraphs(result.stamp.heading, text))
 
 
 def crowd(*results: Result) -> Iterator[Block]:
@@ -46,20 +46,20 @@ def _crowd_table(result: Result, names: Sequence[str]) -> str:
     if not measured:
         raise KeyError("no known measure")
     rows = [(label_of(name, found.settings), result_of(name, found.measures[name])) for name in measured]
-    return paragraphs(result.stamp.code, table(("measure", "result"), rows))
+    return paragraphs(result.stamp.heading, table(("measure", "result"), rows))
 
 
 def scale(result: Result) -> Iterator[Block]:
     found = result.results
     chart = f"![Deliveries and pages per second, by the number of readers]({_CHART})"
-    text = paragraphs(result.stamp.code, scale_table.method(found), chart, _sizing(found))
+    text = paragraphs(result.stamp.heading, scale_table.method(found), chart, _sizing(found))
     shutil.copyfile(result.file.with_suffix(".svg"), FIGURES.with_name(_CHART))
     yield Block(FIGURES, "scale", text)
 
 
 def _sizing(found: Results) -> str:
     """Return the costs, and an example that computes with them as they are shown."""
-    delivery, page = (float(f"{found.measures[f'{load}/1'].parts['readers ms']:.2g}") for load in scale_table.LOADS)
+    delivery, page = (float(f"{found.measures[f'{load}_cpu_ms'].p50:.2g}") for load in scale_table.LOADS)
     by_readers = scale_table.by_readers(found, "post")
     most = max(by_readers)
     post = {role: float(f"{ms:.2g}") for role, ms in by_readers[most].parts.items()}
@@ -73,7 +73,7 @@ def _sizing(found: Results) -> str:
     deliveries, pages, posts = round(2 * delivery, 2), round(page / 2, 2), round(post["reader"] / 10, 2)
     readers = math.ceil((deliveries + pages) / (0.5 - posts))
     return paragraphs(
-        table(("work", "CPU, ms", "on"), costs),
+        table(("work", "CPU without a limit, ms", "on"), costs),
         "For example, your users cause 2,000 deliveries, 500 pages and 100 posts a second:",
         f"1. Deliveries take {deliveries:g} cores, and pages {pages:g}.\n"
         f"2. Posts take {posts:g} cores of each reader. Of half a core, {0.5 - posts:g} remain.\n"

@@ -158,15 +158,13 @@ def _measure(name: str, inventory: Path) -> list[Path]:
 
 
 def _write(name: str, paths: Sequence[Path]) -> None:
-    """Rewrite the blocks of a part, and its origin on the page of figures. Raises CannotRun."""
+    """Rewrite the blocks of a part. Raises CannotRun."""
     part = PARTS[name]
     try:
         results = [read_result(path, part.result.name, part.target) for path in paths]
         blocks = list(part.blocks(*results))
     except (LookupError, TypeError, ValueError, msgspec.ValidationError) as e:
         raise CannotRun(f"{paths[0]} is no complete result of `{part.target}`: {e!r}") from e
-    if any(block.page == pages.FIGURES for block in blocks):
-        blocks.append(pages.origins_with(name, [result.stamp.origin for result in results]))
     for block in blocks:
         pages.read_block(block.page, block.name)  # if a page lacks its marks, fail before any page changes
     for block in blocks:

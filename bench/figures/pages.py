@@ -1,7 +1,5 @@
 """Reads and rewrites the marked blocks of pages, and leaves other text alone. Paths are relative to the checkout."""
 
-import re
-from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -9,8 +7,6 @@ from chaos.cannot_run import CannotRun
 
 README, FIGURES, CHAOS = Path("README.md"), Path("docs/figures.md"), Path("docs/chaos.md")
 _END = "<!-- end -->"
-_ORIGINS = "origins"  # the name of a block
-_ORIGIN_LINE = re.compile(r"(?m)^- (`.+?`): (.+)$")
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,18 +37,3 @@ def _split(page: Path, name: str) -> tuple[str, str, str]:
     if not end:
         raise CannotRun(f"{page} has no block `{name}`; add the lines {begin} and {_END}")
     return before + begin, text, end + after
-
-
-def origins_with(part: str, origins: Iterable[str]) -> Block:
-    """Return the block that says where each part was measured, with new origins for one part.
-
-    An origin is a version, a commit and a machine. Parts that share one share a line: "- `hour`, `peers`: ORIGIN".
-    The origins of the other parts come from the page, because a checkout need not have their results.
-    """
-    parts_of: dict[str, set[str]] = {}
-    for names, origin in _ORIGIN_LINE.findall(read_block(FIGURES, _ORIGINS)):
-        parts_of[origin] = set(names.split(", ")) - {f"`{part}`"}
-    for origin in origins:
-        parts_of.setdefault(origin, set()).add(f"`{part}`")
-    lines = [f"- {', '.join(sorted(parts))}: {origin}" for origin, parts in parts_of.items() if parts]
-    return Block(FIGURES, _ORIGINS, "\n".join(sorted(lines)))

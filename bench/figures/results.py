@@ -29,13 +29,9 @@ class Stamp:
     machine: str
 
     @property
-    def origin(self) -> str:
-        return f"version {self.version}, commit {self.commit}, on {self.machine}"
-
-    @property
-    def code(self) -> str:
-        """The command as a code block of Markdown."""
-        return f"    {self.command}"
+    def heading(self) -> str:
+        """The first lines of a table: the command as a code block, and where it ran."""
+        return f"    {self.command}\n\n*Version {self.version}, commit {self.commit}, on {self.machine}.*"
 
 
 def stamp_now(command: str) -> Stamp:

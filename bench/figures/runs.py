@@ -38,7 +38,7 @@ def hour(result: Result) -> Iterator[Block]:
     if LEADER_KILLS not in rows or any(fault["kind"] != "kill" for fault in run["faults"]):
         raise CannotRun("this run must have only kills, some of the leader; repeat it with `make chaos-hour`")
     kills = f"{len(run['faults'])} kills in {run['seconds'] / 60:.0f} minutes"
-    text = paragraphs(result.stamp.code, f"The run had {kills}. {_outcome(run)}", of_report(downtimes(rows)))
+    text = paragraphs(result.stamp.heading, f"The run had {kills}. {_outcome(run)}", of_report(downtimes(rows)))
     yield Block(FIGURES, "hour", text)
     main_rows = (
         ("posts lost or duplicated", f"{run['lost'] + run['duplicated']} of {run['acknowledged']:,}"),
@@ -63,7 +63,7 @@ def faults(result: Result) -> Iterator[Block]:
             f"faults of {seconds:g} s are too short; repeat the run with --window-seconds {window_seconds:g}"
         )
     text = paragraphs(
-        result.stamp.code,
+        result.stamp.heading,
         f"Lasting faults were undone after {seconds:g} s. {_outcome(run)}",
         of_report(longest_waits(others | {NO_FAULT: rows[NO_FAULT]}, PROBED)),
         *(f"Not measured: {sentence}." for sentence in run["left_out"]),
@@ -104,7 +104,7 @@ def evaluation(result: Result) -> Iterator[Block]:
         rows.append((label, f"{number(time.p50)} ({number(time.p99)})", number(rate.p50)))
     rows.append(("Python client, in batches of 64", "", number(measures["posts_per_second"].p50)))
     headings = "one author", "ms to a follower: median (p99)", "posts/s"
-    yield Block(FIGURES, "evaluation", paragraphs(result.stamp.code, table(headings, rows, numeric=True)))
+    yield Block(FIGURES, "evaluation", paragraphs(result.stamp.heading, table(headings, rows, numeric=True)))
 
 
 def example(result: Result) -> Iterator[Block]:

@@ -52,7 +52,7 @@ def command(quick: bool, cores: float, clients: int | None, no_cgroups: bool, ou
     posts = (measures.post_cpu_ms(plan, folder / f"posts-{readers}", readers) for readers in (0, plan.many_readers))
     for one in itertools.chain(measures.reads(plan, folder / "reads", backup, quotas), posts):
         found.append(one)
-        click.echo(f"{time.monotonic() - began:4.0f} s  {one.name} readers: {number(one.values[0])} {one.unit}")
+        click.echo(f"{time.monotonic() - began:4.0f} s  {one.name}: {number(one.values[0])} {one.unit}")
     shutil.rmtree(folder)
     results = Results(entries(found), {"cores": plan.cores, "is_limited": quotas is not None, "clients": plan.clients})
     publish(results, output / "scale.json", markdown(results))

@@ -10,6 +10,7 @@ Steps of `reads`.
 1. Start the cluster with the most readers, and open all timelines.
 2. Kill readers until the next number of the plan remains, and wait until the invariant holds.
 3. Warm up, and run each load under the quotas. Continue with step 2.
+4. Run each load without quotas, because a throttled process needs more CPU time for the same work.
 """
 
 import statistics
@@ -58,7 +59,7 @@ class _Load:
 
 
 def reads(plan: Plan, folder: Path, backup: Path, quotas: Quotas | None) -> Iterator[Measure]:
-    """Yield what each number of readers serves, as "deliveries/READERS" and "pages/READERS". Raises CannotRun."""
+    """Yield the rates as "LOAD/READERS", and the costs without a quota as "LOAD_cpu_ms". Raises CannotRun."""
     cluster = CrowdCluster(checkout.ours(), folder, VOTERS, backup, readers=plan.readers[0])
     local = cluster.local
     with (
@@ -83,6 +84,9 @@ def reads(plan: Plan, folder: Path, backup: Path, quotas: Quotas | None) -> Iter
             crowd.call(PagingCrowd.read_pages, callers, plan.seconds / 10)
             for load in loads:
                 yield _measure(load, plan, quotas, pids, leader, readers)
+        for load in loads:
+            unlimited = _measure(load, plan, None, pids, leader, readers)
+            yield Measure(f"{load.name}_cpu_ms", "ms", unlimited.parts["readers ms"])
 
 
 def _measure(

@@ -38,9 +38,11 @@ def markdown(results: Results) -> str:
         posts.append(["single posts", str(readers), f"{one.p50:.2f}", factor, *others])
     of_reads = ("load", "readers", "per second", "against 1 reader", "p99, s", "readers' CPU, ms", "leader's CPU, ms")
     of_posts = ("CPU for a post", "readers", "leader, ms", "against no reader", "a standby, ms", "a reader, ms")
+    delivery, page = (results.measures[f"{load}_cpu_ms"].p50 for load in LOADS)
     return paragraphs(
         f"{method(results)} The latency limit is {_LIMIT_SECONDS:g} s.",
         table(of_reads, rows, numeric=True),
+        f"Without a limit, a delivery costs a reader {delivery:.3f} ms of CPU time, and a page {page:.3f} ms.",
         table(of_posts, posts, numeric=True),
     )
 

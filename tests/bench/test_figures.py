@@ -80,17 +80,31 @@ def test_every_figure_of_the_readme_is_in_the_page_of_figures(monkeypatch: pytes
     assert_readme_agrees()
 
 
-def test_a_part_rewrites_only_its_block_and_its_origin(checkout: Path) -> None:
+def test_a_part_rewrites_only_its_block_and_names_its_machine_there(checkout: Path) -> None:
     write_summary(checkout, [*LOGINS, Measure("idle_master_mib", "MiB", [65])])
-    before = outside_of("lab|origins", FIGURES), README.read_text()
-    others = set(re.findall(r"`(\w+)`", read_block(FIGURES, "origins"))) - {"lab"}
+    before = outside_of("lab", FIGURES), README.read_text()
     assert run("--bench", "summary.json").exception is None
-    assert (outside_of("lab|origins", FIGURES), README.read_text()) == before
+    assert (outside_of("lab", FIGURES), README.read_text()) == before
     assert "or 20 ms while the router is stopped" in read_block(FIGURES, "lab")
     assert "MiB" not in read_block(FIGURES, "lab"), "the memory of a master belongs to another part"
-    origins = read_block(FIGURES, "origins")
-    assert f"- `lab`: {stamp_now('').origin}" in origins.splitlines()
-    assert sorted(re.findall(r"`(\w+)`", origins)) == sorted({"lab", *others})
+    assert stamp_now("").machine in read_block(FIGURES, "lab")
+
+
+def test_the_sizing_example_uses_the_costs_without_a_quota(checkout: Path) -> None:
+    limited = [single(f"{load}/1", 50, "1/s", {"readers ms": 4}) for load in ("deliveries", "pages")]
+    posts = [single(f"post/{n}", 2, "ms", {"leader": 2, "standby": 1, "reader": 0.5}) for n in (0, 8)]
+    found = entries([*limited, *posts, single("deliveries_cpu_ms", 0.1, "ms"), single("pages_cpu_ms", 1.5, "ms")])
+    Results(found, {"cores": 0.2, "is_limited": True, "clients": 10}).write(checkout / "scale.json")
+    (checkout / "scale.svg").touch()
+    assert run("--scale", ".").exception is None
+    assert "Deliveries take 0.2 cores, and pages 0.75." in read_block(FIGURES, "scale")
+
+
+def test_the_crowd_has_a_row_without_a_fault_and_the_cpu_time_of_its_clients(checkout: Path) -> None:
+    found = entries([single("no_fault", 0.25, "s", {"clients' CPU s": 0.12})])
+    Results(found, asdict(Sizes())).write(checkout / "crowd.json")
+    assert run("--crowd", ".").exception is None
+    assert "no fault | 0.25 s; clients' CPU time: 0.12 s |" in read_block(FIGURES, "crowd")
 
 
 @pytest.mark.usefixtures("empty_picture")
@@ -108,7 +122,7 @@ def test_finished_results_reach_the_page_and_the_readme(checkout: Path) -> None:
     assert "| 1,234 (2,000; 3) |" in page
     assert read_block(FIGURES, "peers").endswith("|\n\n- **etcd:** Version 3.4.23 without TLS.")
     assert "leader killed | 2.5 s |" in page
-    assert [read_block(FIGURES, part).count("| failed: late |") for part in ("crowd", "million")] == [8, 4]
+    assert [read_block(FIGURES, part).count("| failed: late |") for part in ("crowd", "million")] == [9, 4]
     assert 'make bench-crowd BENCH="--large"' in page
     assert all(f"| {figure} |" in readme for figure in (f"0 of {acknowledged:,}", "50 ms"))
     assert "no fault" in readme
