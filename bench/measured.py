@@ -21,6 +21,7 @@ from chaos.local_inventory import inventory_of
 from chaos.preflight import check_healthy
 from chaos.remotes import Remotes
 from chaos.waiting import NotYet, complete, retry
+from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.operators.status import MasterState
 from tinysns.rpc import calls
@@ -61,6 +62,15 @@ class BenchCluster:
         """Return a standby, a different one for each `turn`. Raises CannotRun."""
         others = [master for master in self.wait_healthy().masters if not master.leads]
         return others[turn % len(others)]
+
+    def log_in(self, user: str) -> None:
+        """Create the user if the name is not registered. Raises SnsError."""
+
+        async def work() -> None:
+            async with Client(self.inventory.router_addresses) as client:
+                await client.session().login(user)
+
+        complete(work())
 
     def pids(self) -> dict[str, int]:
         """Return the pids on this machine by name: "leader", "standby 1" (`standby()`), "slave h1", "router" ..."""

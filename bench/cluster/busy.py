@@ -34,7 +34,7 @@ def busy(session: BenchContext) -> None:
     before = cluster.wait_healthy()
     sizes = {name: path.stat().st_size for name, path in cluster.logs().items()}
     with posting(session, "busy", one_author(_EVERY_MS)) as traffic, ExitStack() as stack:
-        session.log_in(traffic.run)  # follows nobody, so its streams are silent
+        session.cluster.log_in(traffic.run)  # follows nobody, so its streams are silent
         streams = stack.enter_context(Helper("the counter of streams", _EndedStreams))
         streams.call(_EndedStreams.open, traffic.run, [host.master for host in cluster.inventory.masters])
         for _ in range(_HOGS):

@@ -8,8 +8,6 @@ from typing import TypeAlias
 
 from bench.measured import BenchCluster
 from bench.results import Sink
-from chaos.waiting import complete
-from tinysns.client import Client
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,15 +52,6 @@ class BenchContext:
     histories: Path
     sink: Sink
     posts: int = 0  # least number of posts in its state
-
-    def log_in(self, user: str) -> None:
-        """Create the user if the name is not registered. Raises SnsError."""
-
-        async def work() -> None:
-            async with Client(self.cluster.inventory.router_addresses) as client:
-                await client.session().login(user)
-
-        complete(work())
 
 
 Bench: TypeAlias = Callable[[BenchContext], None]

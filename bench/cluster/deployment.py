@@ -106,7 +106,7 @@ def balanced_spread(session: BenchContext) -> None:
     if (policy := complete(routing_policy(inventory))) != "balanced":
         remedy = "deploy it: ansible-playbook deploy.yml -e router_policy=balanced"
         raise CannotRun(f"this measure needs the policy balanced, and it is {policy}; {remedy}")
-    session.log_in(user)
+    session.cluster.log_in(user)
     session.sink.add("balanced_spread", "timelines", complete(_spread(inventory, user)))
 
 

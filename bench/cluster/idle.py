@@ -51,7 +51,7 @@ def idle_streams(session: BenchContext) -> None:
     with start_server() as server:
         baseline = _growth_kib(server.process.pid, server.call(BareServer.listen), ECHO, b"1")
     routers, user = session.cluster.inventory.router_addresses, "silent"
-    session.log_in(user)
+    session.cluster.log_in(user)
     first = sns_pb2.Message(username=user, msg="Set Stream").SerializeToString()
     found = _growth_kib(session.cluster.pids()["router"], routers[0], "/csce438.SNSService/Timeline", first)
     session.sink.add("baseline_stream", "KiB", [baseline])

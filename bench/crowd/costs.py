@@ -3,7 +3,7 @@
 import asyncio
 import itertools
 import time
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import TypeAlias
@@ -12,7 +12,7 @@ from bench import accounting
 from bench.crowd import graph
 from bench.crowd.baseline import CrowdBaseline
 from bench.crowd.cluster import CrowdCluster
-from chaos.cannot_run import CannotRun
+from bench.results import Lost
 from chaos.helpers import Helper
 from chaos.waiting import complete
 from tinysns.client import Client, Session, UpgradeNeeded
@@ -21,7 +21,7 @@ from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1.sns_pb2 import PostsRequest
 
-_CALLERS = 16
+CALLERS = 16  # enough to keep a master busy
 _PAGE_POSTS = 20
 _PRIME = 1_000_003  # spreads the numbers of calls over the users
 _NO_SECOND_TRY = replace(HOWEVER_SLOW, try_seconds=60.0)  # a call that also goes to another master would cost twice
@@ -30,16 +30,37 @@ _Call: TypeAlias = Callable[[int], Awaitable[object]]
 """Makes the call with this number."""
 
 
+class Pages:
+    """Reads the newest posts of users who follow 20 or 2,000 others."""
+
+    def __init__(self, follows: int) -> None:
+        self._users, self._has_pages = graph.followers(follows), True
+
+    async def read(self, client: Client, number: int) -> None:
+        """Raises Lost if the page is not full."""
+        user = self._users[number % len(self._users)]
+        try:
+            if self._has_pages:
+                count = len((await client.timeline_page(user, limit=_PAGE_POSTS)).posts)
+            else:
+                count = len(await client.history(user, newest=_PAGE_POSTS))
+        except UpgradeNeeded:  # the servers of --against
+            self._has_pages = False
+            return await self.read(client, number)
+        if count != _PAGE_POSTS:
+            raise Lost(f"{user} received {count} posts instead of the newest {_PAGE_POSTS}")
+
+
 class _Calls:
     """The calls to measure. Writes change users of the graph, so that they reach all parts of the tables."""
 
     def __init__(self, client: Client, session: Session, users: int) -> None:
-        self._client, self._session, self._users, self._has_pages = client, session, users, True
+        self._client, self._session, self._users = client, session, users
 
     def by_name(self) -> dict[str, _Call]:
         return {
-            "newest_20": partial(self._newest, graph.followers(20)),
-            "newest_2000": partial(self._newest, graph.followers(2000)),
+            "newest_20": partial(Pages(20).read, self._client),
+            "newest_2000": partial(Pages(2000).read, self._client),
             "author_page": lambda n: self._client.author_page(self._user(n)),
             "users_page": lambda n: self._client.users_page(self._user(n)),
             "followers_page": lambda n: self._client.followers_page(self._user(n)),
@@ -54,19 +75,6 @@ class _Calls:
     async def _follow(self, number: int) -> None:
         """Let a user follow a fan. Each pair is new, because fans have no followers in the graph."""
         await self._session.follow(self._user(number), graph.fan(number // self._users))
-
-    async def _newest(self, users: list[str], number: int) -> None:
-        user = users[number % len(users)]
-        try:
-            if self._has_pages:
-                count = len((await self._client.timeline_page(user, limit=_PAGE_POSTS)).posts)
-            else:
-                count = len(await self._client.history(user, newest=_PAGE_POSTS))
-        except UpgradeNeeded:  # the servers of --against
-            self._has_pages = False
-            return await self._newest(users, number)
-        if count != _PAGE_POSTS:
-            raise CannotRun(f"{user} received {count} posts instead of the newest {_PAGE_POSTS}")
 
 
 def of_cluster(cluster: CrowdCluster, users: int, seconds: float, only: Iterable[str] = ()) -> dict[str, float]:
@@ -92,21 +100,22 @@ def of_baseline(seconds: float) -> float:
         return complete(measure(server.call(CrowdBaseline.listen), server.process.pid))
 
 
+async def keep_calling(call: _Call, numbers: Iterator[int], callers: int, seconds: float) -> list[float]:
+    """Keep so many calls in flight for so long. Return the seconds of each call."""
+    end, waits = time.monotonic() + seconds, list[float]()
+
+    async def caller() -> None:
+        while (began := time.monotonic()) < end or not waits:
+            await call(next(numbers))
+            waits.append(time.monotonic() - began)
+
+    await asyncio.gather(*(caller() for _ in range(callers)))
+    return waits
+
+
 async def _cpu_ms(pids: Mapping[str, int], call: _Call, seconds: float) -> float:
     numbers = itertools.count()
-
-    async def keep_calling(end: float) -> int:
-        count = 0
-        while not count or time.monotonic() < end:
-            await call(next(numbers))
-            count += 1
-        return count
-
-    async def run(span_seconds: float) -> int:
-        end = time.monotonic() + span_seconds
-        return sum(await asyncio.gather(*(keep_calling(end) for _ in range(_CALLERS))))
-
-    await run(seconds / 5)  # to warm up
+    await keep_calling(call, numbers, CALLERS, seconds / 5)  # to warm up
     with accounting.watching(pids) as span:
-        count = await run(seconds)
-    return 1000 * span.cpu_seconds / count
+        waits = await keep_calling(call, numbers, CALLERS, seconds)
+    return 1000 * span.cpu_seconds / len(waits)

@@ -8,10 +8,11 @@ from pathlib import Path
 from bench import accounting
 from bench.crowd.cluster import CrowdCluster
 from bench.crowd.graph import STAR, fan, user
+from bench.writers import LibraryWriter, posting, watch_posts
 from chaos.waiting import complete
 
 OLD_POSTS, OLD_POST_BYTES = 130, 4_000
-WRITERS, POST_BYTES = 64, 100
+WRITERS = 64
 _NATIVE_THREADS = ("tinysns-log", "tinysns-loop")
 
 
@@ -37,23 +38,11 @@ def catching_up_mib(cluster: CrowdCluster, timelines: int) -> float:
 
 def written_bytes(cluster: CrowdCluster, seconds: float) -> float:
     """Let unbatched writers post for so long. Return the bytes that a standby writes for each post, without its log."""
-    pid = cluster.standby().pid
-
-    async def measure() -> float:
-        async def write(author: str) -> int:
-            session, posts = client.session(), 0
-            while not posts or loop.time() < end:
-                await session.post(author, "x" * POST_BYTES)
-                posts += 1
-            return posts
-
-        async with cluster.local.client() as client:
-            loop, before = asyncio.get_running_loop(), _written_by_python(pid)
-            end = loop.time() + seconds
-            posts = sum(await asyncio.gather(*(write(user(n)) for n in range(WRITERS))))
-            return (_written_by_python(pid) - before) / posts
-
-    return complete(measure())
+    pid, writer = cluster.standby().pid, LibraryWriter(cluster.local.client_routers, cluster.local.ca)
+    before = _written_by_python(pid)
+    with posting(writer, [*map(user, range(WRITERS))]) as writing:
+        _, posted = watch_posts(writing, {}, seconds)
+    return (_written_by_python(pid) - before) / sum(len(one.acknowledged_ns) for one in posted)
 
 
 def _written_by_python(pid: int) -> int:

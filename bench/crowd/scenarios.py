@@ -12,7 +12,7 @@ from pathlib import Path
 
 from bench import accounting
 from bench.checkout import Checkout
-from bench.clients import CheapCrowd, CourseCrowd, LibraryCrowd, SharedCrowd
+from bench.clients import CheapCrowd, CourseCrowd, Crowd, LibraryCrowd, SharedCrowd
 from bench.crowd import audience, costs, footprint
 from bench.crowd.audience import Audience
 from bench.crowd.cluster import CrowdCluster
@@ -44,13 +44,13 @@ class Setup:
             yield cluster
 
     @contextmanager
-    def library_clients(self, cluster: CrowdCluster) -> Iterator[Audience]:
+    def library_clients(self, cluster: CrowdCluster) -> Iterator[Audience[Crowd]]:
         create = partial(LibraryCrowd, cluster.local.client_routers, cluster.local.ca)
         with audience.of_cluster(cluster, create, self.sizes.crowd, self.sizes.wait_seconds) as crowd:
             time.sleep(pace.crowd_seconds(crowd.count))  # a crowd opens its spare links during this time
             yield crowd
 
-    def cheap_clients(self, cluster: CrowdCluster, count: int) -> AbstractContextManager[Audience]:
+    def cheap_clients(self, cluster: CrowdCluster, count: int) -> AbstractContextManager[Audience[Crowd]]:
         create = partial(CheapCrowd, cluster.leader().address, cluster.local.router)
         return audience.of_cluster(cluster, create, count, self.sizes.wait_seconds)
 

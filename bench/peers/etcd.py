@@ -12,7 +12,8 @@ import grpc
 from aetcd import rpc
 
 from bench.peers import system
-from bench.peers.system import HOST, NODES, WAIT_SECONDS, PeerCluster, PeerCrowd, PeerWriter
+from bench.peers.system import HOST, NODES, PeerCluster, PeerCrowd, PeerWriter
+from bench.writers import WAIT_SECONDS, text_of
 from tinysns.local.local_cluster import until
 from tinysns.local.ports import free_ports
 
@@ -98,7 +99,7 @@ class EtcdWriter(PeerWriter):
         self._stubs[node] = rpc.KVStub(channel)
 
     async def send(self, node: int, author: str, number: int) -> None:
-        put = rpc.PutRequest(key=f"{author}/{number:08d}".encode(), value=system.text_of(author, number).encode())
+        put = rpc.PutRequest(key=f"{author}/{number:08d}".encode(), value=text_of(author, number).encode())
         if not self.faults:
             await self._stubs[node].Put(put)
             return

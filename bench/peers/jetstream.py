@@ -11,7 +11,8 @@ from nats.aio.client import Client
 from nats.js import JetStreamContext, api
 
 from bench.peers import system
-from bench.peers.system import HOST, NODES, WAIT_SECONDS, PeerCluster, PeerCrowd, PeerWriter
+from bench.peers.system import HOST, NODES, PeerCluster, PeerCrowd, PeerWriter
+from bench.writers import WAIT_SECONDS, text_of
 from chaos.cannot_run import CannotRun
 from tinysns.local.local_cluster import until
 from tinysns.local.ports import free_ports
@@ -100,7 +101,7 @@ class Publisher(PeerWriter):
 
     async def send(self, node: int, author: str, number: int) -> None:
         headers = {"Nats-Msg-Id": f"{author}/{number}"} if self.faults else None  # the stream drops a repeated id
-        await self._streams[node].publish(f"posts.{author}", system.text_of(author, number).encode(), headers=headers)
+        await self._streams[node].publish(f"posts.{author}", text_of(author, number).encode(), headers=headers)
 
 
 class Consumers(PeerCrowd):

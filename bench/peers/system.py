@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import hashlib
 import os
 import shutil
 import signal
@@ -14,34 +13,16 @@ from pathlib import Path
 
 from bench.checkout import ROOT
 from bench.clients import Crowd
+from bench.writers import Writer
 from chaos.cannot_run import CannotRun
 from chaos.helpers import with_death_signal
 
 HOST = "127.0.0.1"
 NODES = range(3)
-TEXT_BYTES = 100
 TRY_SECONDS = 0.02  # the shortest timeout of a peer's writer
-WAIT_SECONDS = 120.0  # for anything that must happen, even on a busy machine
 
 _AGAIN_SECONDS = 0.005  # after a node has refused a post
 _UNPACKED = ROOT / "build/etcd/usr/bin"  # by scripts/setup
-
-
-def text_of(author: str, number: int) -> str:
-    """Return the text of a post, as a `Crowd` expects it. A hash fills it, so that no two posts share their text."""
-    return f"{author} {number:08d} {hashlib.sha512(b'%d' % number).hexdigest()}"[:TEXT_BYTES]
-
-
-class Writer(ABC):
-    """A client that posts. It is pickled before it connects."""
-
-    @abstractmethod
-    async def connect(self, leader: int) -> None:
-        """Be ready to post through this node. This is called again before each fault."""
-
-    @abstractmethod
-    async def post(self, author: str, number: int) -> None:
-        """Return when the system has acknowledged this post as durable."""
 
 
 class PeerCrowd(Crowd):

@@ -5,9 +5,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from bench.peers.system import TEXT_BYTES, TRY_SECONDS
+from bench.peers.system import TRY_SECONDS
 from bench.results import Entry, Results, number
 from bench.tables import paragraphs, table
+from bench.writers import TEXT_BYTES
 
 Samples: TypeAlias = dict[str, list[float]]  # of one system, by the name of the measure
 _Columns: TypeAlias = dict[str, dict[str, Entry]]  # by the title of the system, then by the name of the measure

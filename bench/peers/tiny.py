@@ -2,9 +2,7 @@
 
 import asyncio
 import contextlib
-from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
@@ -13,16 +11,15 @@ from grpc.aio import StreamStreamCall
 import tinysns
 from bench import checkout
 from bench.clients import LibraryCrowd, number_of
-from bench.peers import system
-from bench.peers.system import NODES, Cluster, Writer
+from bench.peers.system import NODES, Cluster
+from bench.writers import LibraryWriter, Writer, text_of
 from chaos.cannot_run import CannotRun
+from chaos.traffic.course_clients import CourseUser
 from chaos.waiting import complete
-from tinysns.client import Client, Session
 from tinysns.domain import pace
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.csce438.sns_pb2 import Message
-from tinysns.wire.csce438.sns_pb2_grpc import SNSServiceStub
 
 _TUNED_SUSPECT_MS = 40
 
@@ -92,23 +89,6 @@ class TinySns(Cluster):
         return pace.crowd_seconds(subscribers)
 
 
-@dataclass
-class LibraryWriter(Writer):
-    """One client, with a session for each author. It finds the leader by itself."""
-
-    routers: Sequence[str]
-    ca: Path
-    _client: Client | None = None
-
-    async def connect(self, leader: int) -> None:
-        if self._client is None:
-            self._client = await Client(self.routers, ca=self.ca, limits=HOWEVER_SLOW).connect()
-            self._sessions = defaultdict[str, Session](self._client.session)
-
-    async def post(self, author: str, number: int) -> None:
-        await self._sessions[author].post(author, system.text_of(author, number))
-
-
 class Followers(LibraryCrowd):
     _LIMITS = HOWEVER_SLOW
 
@@ -125,7 +105,7 @@ class CourseWriter(Writer):
 
     async def post(self, author: str, number: int) -> None:
         reading, posting = await self._timeline(_follower(author, 0)), await self._timeline(author)
-        await posting.write(Message(username=author, msg=system.text_of(author, number)))
+        await posting.write(Message(username=author, msg=text_of(author, number)))
         while isinstance(message := await reading.read(), Message):
             if number_of(message.msg) == number:
                 return
@@ -133,8 +113,7 @@ class CourseWriter(Writer):
 
     async def _timeline(self, user: str) -> "StreamStreamCall[Message, Message]":
         if user not in self._timelines:
-            self._timelines[user] = SNSServiceStub(open_channel(self._router)).Timeline()
-            await self._timelines[user].write(Message(username=user, msg="Set Stream"))
+            self._timelines[user] = await CourseUser(open_channel(self._router), user).open_timeline()
         return self._timelines[user]
 
 

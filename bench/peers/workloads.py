@@ -11,15 +11,23 @@ import signal
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.accounting import Span, watch, watching
-from bench.clients import Arrival, Crowd
-from bench.peers.system import WAIT_SECONDS, Cluster, Writer
+from bench.accounting import watch
+from bench.clients import Arrival, Crowd, number_of
+from bench.crowd.audience import Audience
+from bench.peers.system import Cluster
 from bench.peers.table import Plan, Samples
-from bench.peers.writers import Writers
+from bench.writers import (
+    WAIT_SECONDS,
+    WARM_POSTS,
+    Writer,
+    Writers,
+    connected,
+    posting,
+    watch_posts,
+)
 from chaos.cannot_run import CannotRun
 from chaos.checks.downtime import Wait, downtime_ms, longest_ms
 from chaos.helpers import Helper
@@ -27,8 +35,6 @@ from chaos.traffic.probe import QUICK_SECONDS
 from chaos.waiting import complete
 
 _AUTHOR, _COURSE_AUTHOR = "author", "student"
-_WARM_POSTS = 40  # of each author, before anything is measured
-_WARM_DELIVERIES = 10  # to each subscriber
 _DELIVERY_SECONDS = 0.1  # between two posts to all subscribers
 _FAULT_SECONDS = 0.5  # a fault lasts at least so long
 _JITTER_SECONDS = 0.2  # so that faults do not synchronise with timers of the servers
@@ -37,20 +43,17 @@ _JITTER_SECONDS = 0.2  # so that faults do not synchronise with timers of the se
 def single(cluster: Cluster, plan: Plan) -> Samples:
     """Measure a cluster without clients. Then one writer posts at a slow pace, and one subscriber reads."""
     leader = _prepare(cluster, [_AUTHOR], 1)
-    time.sleep(plan.sample_seconds)  # the nodes finish their start
+    time.sleep(plan.idle_seconds / 10)  # the nodes finish their start
     idle = watch(cluster.pids(), plan.idle_seconds)
     with (
-        _subscribed(cluster, _AUTHOR, 1, leader) as reading,
-        _connected(cluster.writer(faults=False), [_AUTHOR], leader) as writing,
+        _subscribed(cluster, _AUTHOR, leader) as reading,
+        posting(cluster.writer(faults=False), [_AUTHOR], leader, plan.every_seconds) as writing,
     ):
-        writing.call(Writers.start, plan.every_seconds)
-        writing.call(Writers.wait_for_posts, _WARM_POSTS)
-        _arrivals(reading, 1, 0)  # the subscriber has connected
-        span = _while_posting(writing, cluster.pids(), plan.single_seconds)
-        (posted,) = writing.call(Writers.stop)
-        arrivals = _arrivals(reading, 1, len(posted.sent_ns) - 1)
+        _arrivals(reading, 0)  # the subscriber has connected
+        span, (posted,) = watch_posts(writing, cluster.pids(), plan.single_seconds)
+        arrivals = _arrivals(reading, len(posted.sent_ns) - 1)
         memory_bytes = sum(map(_proportional_bytes, cluster.pids().values()))
-    numbers = [number for number, at_ns in enumerate(posted.acknowledged_ns) if at_ns in span]
+    numbers = posted.acknowledged_in(span)
     return {
         "idle_percent": [idle.cpu_percent],
         "acknowledged_ms": [(posted.acknowledged_ns[n] - posted.sent_ns[n]) / 1e6 for n in numbers],
@@ -64,13 +67,9 @@ def writers(cluster: Cluster, plan: Plan) -> Samples:
     """Many authors post as fast as they can, each one post at a time. They have no subscribers."""
     authors = [f"{_AUTHOR}{n}" for n in range(plan.writers)]
     leader = _prepare(cluster, authors, 0)
-    with _connected(cluster.writer(faults=False), authors, leader) as writing:
-        writing.call(Writers.start, 0.0)
-        writing.call(Writers.wait_for_posts, _WARM_POSTS)
-        pids = cluster.pids() | {"client": writing.process.pid}
-        span = _while_posting(writing, pids, plan.sample_seconds)
-        acknowledged_ns = [at_ns for posted in writing.call(Writers.stop) for at_ns in posted.acknowledged_ns]
-    posts, client_seconds = sum(at_ns in span for at_ns in acknowledged_ns), span.used["client"].cpu_ns / 1e9
+    with posting(cluster.writer(faults=False), authors, leader) as writing:
+        span, posted = watch_posts(writing, cluster.pids() | {"client": writing.process.pid}, plan.sample_seconds)
+    posts, client_seconds = sum(len(one.acknowledged_in(span)) for one in posted), span.used["client"].cpu_ns / 1e9
     return {
         "posts_per_second": [posts / span.seconds],
         "writers_cpu_ms": [1000 * (span.cpu_seconds - client_seconds) / posts],
@@ -85,27 +84,20 @@ def subscribers(cluster: Cluster, plan: Plan) -> Samples:
     """
     leader = _prepare(cluster, [_AUTHOR], plan.subscribers)
     with (
-        _subscribed(cluster, _AUTHOR, plan.subscribers, leader) as reading,
-        _connected(cluster.writer(faults=False), [_AUTHOR], leader) as writing,
+        Helper("the subscribers' process", cluster.crowd(_AUTHOR, leader + 1)) as reading,
+        connected(cluster.writer(faults=False), [_AUTHOR], leader) as writing,
     ):
 
-        def deliver(first: int, count: int) -> Span:
-            with watching(pids) as span:
-                for number in range(first, first + count):
-                    due = time.monotonic() + _DELIVERY_SECONDS
-                    writing.call(Writers.post, _AUTHOR, number)
-                    _arrivals(reading, plan.subscribers, number)
-                    time.sleep(max(0, due - time.monotonic()))  # keeps the pace
-            return span
+        def post(text: str) -> int:
+            writing.call(Writers.post, _AUTHOR, number_of(text))
+            return 1  # as a position, it lets the subscribers read from the beginning
 
-        posts, pids = max(1, round(plan.sample_seconds / _DELIVERY_SECONDS)), cluster.pids()
-        deliver(0, 1)
+        crowd, pids = Audience(reading, plan.subscribers, post, WAIT_SECONDS, _AUTHOR), cluster.pids()
         time.sleep(cluster.connecting_seconds(plan.subscribers))
-        deliver(1, _WARM_DELIVERIES - 1)
-        span = deliver(_WARM_DELIVERIES, posts)
+        cpu_us, _ = crowd.delivery_cpu_us(pids, plan.sample_seconds, _DELIVERY_SECONDS)
         silent = [watch(pids, plan.silent_seconds).cpu_percent] if plan.silent_seconds else []
-        deliver(_WARM_DELIVERIES + posts, 1)  # proves that all were still subscribed
-    return {"deliveries_per_cpu_second": [posts * plan.subscribers / span.cpu_seconds], "silent_percent": silent}
+        crowd.next_post_seconds()  # proves that all were still subscribed
+    return {"deliveries_per_cpu_second": [1e6 / cpu_us], "silent_percent": silent}
 
 
 def kill(cluster: Cluster, plan: Plan) -> Samples:
@@ -168,10 +160,10 @@ def _faults(
     leader = _prepare(cluster, [*authors], 1)
     faults: list[_Fault] = []
     with contextlib.ExitStack() as stack:
-        helpers = [stack.enter_context(_connected(writer, [author], leader)) for author, writer in authors.items()]
+        helpers = [stack.enter_context(connected(writer, [author], leader)) for author, writer in authors.items()]
 
         def wait_for_posts() -> None:
-            for wait in [helper.submit(Writers.wait_for_posts, _WARM_POSTS) for helper in helpers]:
+            for wait in [helper.submit(Writers.wait_for_posts, WARM_POSTS) for helper in helpers]:
                 wait()
 
         for helper in helpers:
@@ -203,8 +195,8 @@ def _faults(
     waits = {author: [*map(Wait, one.sent_ns, one.acknowledged_ns)] for author, one in posted.items()}
     counts: Samples = {"posts": [], "lost": [], "duplicated": []}
     for author, posts in waits.items():
-        with _subscribed(cluster, author, 1, leader) as reading:
-            arrivals = _arrivals(reading, 1, len(posts) - 1)
+        with _subscribed(cluster, author, leader) as reading:
+            arrivals = _arrivals(reading, len(posts) - 1)
         lost, duplicated = damage(len(posts), Counter({n: one.clients for n, one in arrivals.items()}))
         counts["posts"].append(len(posts))
         counts["lost"].append(lost)
@@ -219,34 +211,19 @@ def _prepare(cluster: Cluster, authors: Sequence[str], subscribers_each: int) ->
 
 
 @contextlib.contextmanager
-def _connected(writer: Writer, authors: Sequence[str], leader: int) -> Iterator[Helper[Writers]]:
-    with Helper("the writer", partial(Writers, writer, authors)) as helper:
-        helper.call(Writers.connect, leader)
+def _subscribed(cluster: Cluster, author: str, leader: int) -> Iterator[Helper[Crowd]]:
+    """Let one subscriber read from a node that does not lead."""
+    with Helper("the subscriber", cluster.crowd(author, leader + 1)) as helper:
+        helper.call(Crowd.start, 1, author, 0)
         yield helper
 
 
-@contextlib.contextmanager
-def _subscribed(cluster: Cluster, author: str, count: int, leader: int) -> Iterator[Helper[Crowd]]:
-    """Spread subscribers evenly over the nodes. The first one reads from a node that does not lead."""
-    with Helper("the subscribers' process", cluster.crowd(author, leader + 1)) as helper:
-        helper.call(Crowd.start, count, author, 0)
-        yield helper
-
-
-def _arrivals(reading: Helper[Crowd], count: int, number: int) -> Mapping[int, Arrival]:
-    """Wait until all `count` subscribers have this post, and return the arrivals of all posts. Raises CannotRun."""
+def _arrivals(reading: Helper[Crowd], number: int) -> Mapping[int, Arrival]:
+    """Wait until the subscriber has this post, and return the arrivals of all posts. Raises CannotRun."""
     arrivals = reading.call(Crowd.arrivals, number, WAIT_SECONDS)
-    if arrivals[number].clients < count:
-        raise CannotRun(f"{arrivals[number].clients} of {count} subscribers had post {number} in {WAIT_SECONDS:g} s")
+    if not arrivals[number].clients:
+        raise CannotRun(f"the subscriber did not receive post {number} in {WAIT_SECONDS:g} s")
     return arrivals
-
-
-def _while_posting(writing: Helper[Writers], pids: Mapping[str, int], seconds: float) -> Span:
-    """Watch the processes for so long, and until the span has an acknowledgement."""
-    with watching(pids) as span:
-        time.sleep(seconds)  # the measured time
-        writing.call(Writers.wait_for_posts, 1)
-    return span
 
 
 def _proportional_bytes(pid: int) -> int:

@@ -13,8 +13,9 @@ Steps of `reads`.
 4. Run each load without quotas, because a throttled process needs more CPU time for the same work.
 """
 
+import itertools
+import random
 import statistics
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass
@@ -22,18 +23,21 @@ from functools import partial
 from pathlib import Path
 
 from bench import accounting, checkout
-from bench.crowd.audience import Audience
+from bench.clients import LibraryCrowd
+from bench.crowd import audience, costs
 from bench.crowd.cluster import CrowdCluster
+from bench.crowd.graph import STAR
 from bench.results import Measure, single
-from bench.scale.load import PagingCrowd, SteadyAuthor
 from bench.scale.quotas import Quotas
+from bench.writers import LibraryWriter, posting, watch_posts
 from chaos.cannot_run import CannotRun
 from chaos.checks.percentiles import summarise
 from chaos.helpers import Helper
 from chaos.waiting import NotYet, complete, retry
+from tinysns.client import Limits
+from tinysns.client._links.choosing import LINKS
 
 VOTERS = 3
-_CALLERS_PER_READER = 16  # enough to keep each reader busy, although clients choose at random
 _POSTS_PER_SECOND = 100  # so few that each is a log entry of its own, which is the most expensive case
 _WAIT_SECONDS = 120.0
 
@@ -58,29 +62,42 @@ class _Load:
     served_per_call: int  # deliveries or pages
 
 
+class PagingCrowd(LibraryCrowd):
+    """Library clients that have a timeline open, and also read pages. They choose their readers themselves."""
+
+    _LIMITS = Limits(connect_seconds=60.0, deadline_seconds=60.0, try_seconds=2.0)  # the masters are slow on purpose
+
+    async def count_connecting(self) -> int:
+        """Count the clients that have not opened all their links yet. Opening them would distort a measurement."""
+        return sum(len(client.connected) < LINKS for client in self._clients)
+
+    async def read_pages(self, callers: int, seconds: float) -> list[float]:
+        """Keep so many calls in flight, each by a random client. Return the seconds of each call. Raises Lost."""
+        pages, numbers = costs.Pages(20), itertools.count()
+        return await costs.keep_calling(
+            lambda n: pages.read(random.choice(self._clients), n), numbers, callers, seconds
+        )
+
+
 def reads(plan: Plan, folder: Path, backup: Path, quotas: Quotas | None) -> Iterator[Measure]:
     """Yield the rates as "LOAD/READERS", and the costs without a quota as "LOAD_cpu_ms". Raises CannotRun."""
     cluster = CrowdCluster(checkout.ours(), folder, VOTERS, backup, readers=plan.readers[0])
     local = cluster.local
-    with (
-        cluster.running(),
-        Helper("the author", partial(SteadyAuthor, local.client_routers, local.ca)) as author,
-        Helper("the crowd", partial(PagingCrowd, local.client_routers, local.ca)) as crowd,
-    ):
-        author.call(SteadyAuthor.connect)
-        audience = Audience(crowd, plan.clients, lambda text: author.call(SteadyAuthor.post, text), _WAIT_SECONDS)
+    create = partial(PagingCrowd, local.client_routers, local.ca)
+    with cluster.running(), audience.of_cluster(cluster, create, plan.clients, _WAIT_SECONDS) as clients:
+        crowd = clients.helper
         for count in plan.readers:
             readers = local.readers[:count]
             for name in local.readers[count:]:
                 local.kill_host(name)
             leader = _settle(cluster, crowd, readers, plan.clients)
             pids = {name: local.master_pid(name) for name in (*local.voters, *readers)}
-            callers = _CALLERS_PER_READER * count
+            callers = costs.CALLERS * count
             loads = (
-                _Load("deliveries", partial(_deliver, audience, plan.seconds), plan.clients),
+                _Load("deliveries", partial(clients.deliver, plan.seconds), plan.clients),
                 _Load("pages", partial(crowd.call, PagingCrowd.read_pages, callers, plan.seconds), 1),
             )
-            audience.next_post_seconds()  # this call and the next warm up
+            clients.next_post_seconds()  # this call and the next warm up
             crowd.call(PagingCrowd.read_pages, callers, plan.seconds / 10)
             for load in loads:
                 yield _measure(load, plan, quotas, pids, leader, readers)
@@ -108,27 +125,18 @@ def _measure(
 def post_cpu_ms(plan: Plan, folder: Path, readers: int) -> Measure:
     """Return what a post costs the leader, a standby and a reader, as "post/READERS". Raises CannotRun."""
     cluster = CrowdCluster(checkout.ours(), folder, VOTERS, None, readers=readers)
-    local, posts = cluster.local, round(plan.seconds * _POSTS_PER_SECOND)
-    with cluster.running(), Helper("the author", partial(SteadyAuthor, local.client_routers, local.ca)) as author:
-        author.call(SteadyAuthor.log_in)
-        author.call(SteadyAuthor.post_steadily, posts // 5, _POSTS_PER_SECOND)  # to warm up
-        leader = cluster.leader()
-        with accounting.watching(cluster.master_pids()) as span:
-            author.call(SteadyAuthor.post_steadily, posts, _POSTS_PER_SECOND)
+    local = cluster.local
+    with cluster.running():
+        cluster.log_in(STAR)
+        leader, writer = cluster.leader(), LibraryWriter(local.client_routers, local.ca)
+        with posting(writer, [STAR], every_seconds=1 / _POSTS_PER_SECOND) as writing:
+            span, (posted,) = watch_posts(writing, cluster.master_pids(), plan.seconds)
         if cluster.leader().term != leader.term:
             raise CannotRun("the leader has changed during a measurement; try again while the machine is idle")
     roles = {"leader": [leader.name], "standby": [n for n in local.voters if n != leader.name], "reader": local.readers}
-    cpu_ms = span.cpu_ms_per(posts)
+    cpu_ms = span.cpu_ms_per(len(posted.acknowledged_in(span)))
     parts = {role: statistics.mean(cpu_ms[name] for name in names) for role, names in roles.items() if names}
     return single(f"post/{readers}", parts["leader"], "ms", parts)
-
-
-def _deliver(audience: Audience, seconds: float) -> list[float]:
-    """Post to all clients, each time as soon as the last has the post before. Return the seconds of each post."""
-    end, waits = time.monotonic() + seconds, list[float]()
-    while time.monotonic() < end:
-        waits.append(audience.next_post_seconds())
-    return waits
 
 
 def _settle(cluster: CrowdCluster, crowd: Helper[PagingCrowd], readers: list[str], clients: int) -> str:

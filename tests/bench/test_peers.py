@@ -10,6 +10,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from bench.checkout import Checkout
 from bench.peers.command import SYSTEMS, measures_of, turns
 from bench.peers.table import Plan, comparison
 from bench.peers.workloads import damage
@@ -50,6 +51,17 @@ def test_a_rate_comes_from_three_starts_in_turns() -> None:
 def test_a_rate_is_compared_with_that_of_etcd_in_the_same_round() -> None:
     samples = {"tiny": {"posts_per_second": [20, 30, 80]}, "etcd": {"posts_per_second": [10, 30, 40]}}
     assert entries(measures_of(samples))["tiny/percent_of_etcd"].p50 == 200
+
+
+@pytest.mark.parametrize(("package", "is_used"), [("client/_links", True), ("client", False)])
+def test_clients_use_the_library_of_the_other_commit_unless_it_is_too_old(
+    tmp_path: Path, package: str, is_used: bool
+) -> None:
+    (tmp_path / "src/tinysns" / package).mkdir(parents=True)
+    (tmp_path / "src/tinysns/__init__.py").touch()
+    with Checkout("theirs", tmp_path, "abc").library():
+        file = subprocess.check_output((sys.executable, "-c", "import tinysns; print(tinysns.__file__)"), text=True)
+    assert file.startswith(str(tmp_path)) == is_used
 
 
 def test_a_duplicated_post_does_not_hide_a_lost_one() -> None:
