@@ -190,6 +190,7 @@ FOUND_H3 = elected(30, 41, Elected(leader="h3", term=7))
     [
         ((LED, KILLED, FOUND_H3), "the master of this host led until it ended .*: killed by SIGKILL"),
         ((LED, FOUND_H3), "the master of this host led until it ended"),
+        ((LED, replace(FOUND_H3, pid=40)), ".* has handed over, or has lost its quorum.*"),
         ((FOLLOWED, KILLED, FOUND_H3), "unknown: .*`sns logs`.*"),
         ((elected(100, 40, ELECTED), KILLED, FOUND_H3), r"leader h1 .*\(its link ended\)"),
         ((FOLLOWED, replace(FOUND_H3, pid=40)), "h1 has handed over, or other masters have lost it first.*"),

@@ -1,5 +1,6 @@
 """The page's replays are right: a leader needs a quorum, and a failover is reconstructed from all logs."""
 
+import random
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -143,3 +144,15 @@ def test_a_replay_from_logs_alone_begins_with_the_first_loss() -> None:
     found = rows(logged_failover({**LOGS, "h1": [], "h4": [Elected(leader="h2", term=3, at=200.0)]}))
     assert (found[:2], found[-1]) == (["0 L.._ led h1", "0 -.._ failed h1"], "14 -L._ followed h3")
     assert logged_failover({"h1": [BEFORE], "h2": []}) is None
+
+
+def test_no_faults_during_an_election_let_it_succeed_without_a_quorum() -> None:
+    names = "killed switched_off paused cut_off started resumed reconnected stepped_down"
+    kinds, shown = [*map(StepKind, names.split())], 0
+    for chance in map(random.Random, range(300)):
+        more = (Moment(chance.uniform(100, 100.02), chance.choice(kinds), chance.choice([*LOGS])) for _ in range(4))
+        for _, signs, what, *_ in map(str.split, found := replay(LOGS, sorted([*KILL, *more]), WRITES)):
+            assert "L" not in signs or sum(map(signs.count, "L.?!")) >= 2, found
+            assert "L" in signs or what != "elected", found
+        shown += bool(found)
+    assert shown > 100

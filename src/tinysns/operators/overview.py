@@ -160,7 +160,7 @@ class _Group:
         """Return the headline, the detail and the cause."""
         if not self._voters:
             outcome = "the leader is unknown" if self.writes is Writes.UNKNOWN else "no master leads, so writes wait"
-            return "No master answers", "", f"{outcome}: no master answers"
+            return "No answer", "", f"{outcome}: no master answers"
         noun = ("host" if all(m.votes for m in self._members) else "voter") + ("" if self._voters == 1 else "s")
         count, needs = f"{self.running} of {self._voters}", f"A write needs {self.quorum} of {self._voters} {noun}"
         if self.leader:
