@@ -104,16 +104,19 @@ async def test_the_library_asks_for_shared_messages_and_reads_all_their_news(
     masters = Masters(tasks, 60.0)
     masters.set_route(Route((master.address,)))
     cursors = [Cursor(TimelineRequest(user="follower", until_now=True)) for _ in range(50)]
-    cursors += [Cursor(TimelineRequest(user="follower")) for _ in range(2)]
+    cursors += [Cursor(TimelineRequest(user="follower")) for _ in range(20)]
     queues = [Subscription(masters, Waits(None, 60.0).waiting("a timeline"), cursor, (), "") for cursor in cursors]
     try:
         await until(lambda: sum(queue.state is State.ENDED for queue in queues) == 50)
         await until(lambda: all(cursor.request.after_position for cursor in cursors))
-        assert [post.text for queue in queues for post in queue.take() or ()] == ["hello"] * 52
+        assert [post.text for queue in queues for post in queue.take() or ()] == ["hello"] * 70
         await master.post("ann", "live")
         await until(lambda: not any(queue.is_idle for queue in queues))
-        assert [post.text for queue in queues for post in queue.take() or ()] == ["live"] * 2
-        assert [stream.opening for stream in sharing] == [{}]
+        assert [post.text for queue in queues for post in queue.take() or ()] == ["live"] * 20
+        (stream,) = sharing
+        assert not stream.opening
+        assert not stream.behind
+        assert stream.awaited_bytes >= message_size.MIN_BYTES, "a slow line needs time for the next shared message"
     finally:
         for queue in queues:
             queue.close()

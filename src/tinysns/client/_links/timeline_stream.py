@@ -17,6 +17,9 @@ from tinysns.wire.v1.sns_pb2 import TimelineEnd, TimelineNews, TimelineOrder, Ti
 
 # The longest usual message with stored posts, which masters of release 0.4.0 send.
 PAGE_BYTES = 256 * 1024
+# Timelines share messages of 4 KiB on a slow line, and four masters may send theirs at the same time.
+_MAX_SHARED_BYTES = 16 * 1024
+_SHARED_BYTES_PER_TIMELINE = 1024
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 
@@ -68,7 +71,8 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         """The size to expect of the next message."""
         if not self._open:
             return 0
-        return max(self._posts_bytes, PAGE_BYTES if self.behind else 0)
+        shared_bytes = min((len(self._open) - 1) * _SHARED_BYTES_PER_TIMELINE, _MAX_SHARED_BYTES)
+        return max(self._posts_bytes, PAGE_BYTES if self.behind else shared_bytes)
 
     def open(self, request: TimelineRequest, *, is_counted: bool, is_pinned: bool) -> "OpenTimeline":
         self._last += 1
