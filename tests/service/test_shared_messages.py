@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 import grpc
 import pytest
 
-from tests.service.support import Member
+from tests.service.support import Member, fails
 from tests.waiting import until
 from tinysns.client._links.masters import Masters
 from tinysns.client._links.routes import Route
@@ -16,6 +16,7 @@ from tinysns.client._reads.timeline import State, Subscription
 from tinysns.client.waits import Waits
 from tinysns.runtime.tasks import Tasks
 from tinysns.service import message_size
+from tinysns.service.shared_stream import MAX_MORE_ORDERS
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineNews, TimelineOrder, TimelineRequest
 
 Stream = grpc.aio.StreamStreamCall
@@ -84,6 +85,19 @@ async def test_the_ends_of_timelines_share_a_message(master: Member) -> None:
         master.hub.refusing("cut off")
         message = await stream.read()
     assert [news.end.code for news in unpacked(message)] == [grpc.StatusCode.UNAVAILABLE.value[0]] * 3
+
+
+async def test_orders_share_a_message_up_to_the_limit_that_the_master_sends(master: Member) -> None:
+    request = TimelineRequest(user="follower", quiet=True).SerializeToString()
+    stream = master.sns.Timelines(timeout=60)
+    await stream.write(TimelineOrder(timeline=1, open=request, shared_messages=True))
+    assert (await stream.read()).max_more_orders == MAX_MORE_ORDERS
+    numbers = range(2, 2 + MAX_MORE_ORDERS)
+    await stream.write(TimelineOrder(timeline=1, more=[TimelineOrder(timeline=n, open=request) for n in numbers]))
+    assert {news.timeline for news in unpacked(*await read(stream, len(numbers)))} == {*numbers}
+    assert master.counters.open_streams == len(numbers)
+    await stream.write(TimelineOrder(more=[TimelineOrder()] * (MAX_MORE_ORDERS + 1)))
+    assert await fails(stream, "INVALID_ARGUMENT") == ("BAD_ORDER", True)
 
 
 async def test_the_library_asks_for_shared_messages_and_reads_all_their_news(

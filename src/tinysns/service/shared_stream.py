@@ -24,6 +24,7 @@ from tinysns.service.feed import Feed, Timelines
 from tinysns.service.news import Delivery, Ended
 from tinysns.wire.v1.sns_pb2 import TimelineEnd, TimelineNews, TimelineOrder, TimelineRequest
 
+MAX_MORE_ORDERS = 31  # the orders of one message take one turn of the event loop
 _STREAM = -1  # in the feed: the number for news of the stream itself
 
 
@@ -35,6 +36,7 @@ class SharedStream:
         self._beating, self._cluster_clients = timelines.beating, timelines.cluster_clients
         self._wants_heartbeats = False
         self._wants_shared_messages = False
+        self._has_sent_order_limit = False
         self._heartbeat = Alarm(partial(feed.put, _STREAM, Delivery()))
         self._beat_at = self._replan_at = 0.0
         self._end_sent = asyncio.Event()
@@ -80,6 +82,9 @@ class SharedStream:
             return message.SerializeToString()
 
     def _add_more(self, message: TimelineNews) -> None:
+        if not self._has_sent_order_limit:
+            self._has_sent_order_limit = True
+            message.max_more_orders = MAX_MORE_ORDERS
         for number, news in self._feed.more():
             if isinstance(news, Delivery):
                 message.more.add(timeline=number, posts=news.serialised())
@@ -90,16 +95,22 @@ class SharedStream:
         try:
             raw = await receive_first(self._context)
             while raw is not None:
-                order = parse(TimelineOrder, raw)
-                self._wants_heartbeats |= order.heartbeats
-                self._wants_shared_messages |= order.shared_messages
-                if order.open:
-                    await self._open(order.timeline, order.open, is_counted=not order.is_counted_elsewhere)
-                else:
-                    self._feed.close(order.timeline)
+                await self._handle(parse(TimelineOrder, raw))
                 raw = await receive(self._context)
         finally:
             self._feed.put(_STREAM, Ended())
+
+    async def _handle(self, message: TimelineOrder) -> None:
+        if len(message.more) > MAX_MORE_ORDERS:
+            sentence = f"`more` has {len(message.more)} orders; send at most {MAX_MORE_ORDERS} in one message"
+            raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "BAD_ORDER", sentence)
+        self._wants_heartbeats |= message.heartbeats
+        self._wants_shared_messages |= message.shared_messages
+        for order in (message, *message.more):
+            if order.open:
+                await self._open(order.timeline, order.open, is_counted=not order.is_counted_elsewhere)
+            else:
+                self._feed.close(order.timeline)
 
     async def _open(self, number: int, raw: bytes, *, is_counted: bool) -> None:
         if number in self._feed.numbers or len(raw) > MAX_REQUEST_BYTES:

@@ -20,6 +20,7 @@ PAGE_BYTES = 256 * 1024
 # Timelines share messages of 4 KiB on a slow line, and four masters may send theirs at the same time.
 _MAX_SHARED_BYTES = 16 * 1024
 _SHARED_BYTES_PER_TIMELINE = 1024
+_MAX_ORDERS_BYTES = 1024  # of those that share a message: one packet
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 
@@ -60,6 +61,7 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         self._last = 0
         self._reading: asyncio.Task[None] | None = None
         self._orders = deque[TimelineOrder]()
+        self._max_more_orders = 0  # a master of release 0.4.0 would ignore them
         self._order(TimelineOrder(heartbeats=True, shared_messages=True))
 
     @property
@@ -104,10 +106,20 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         self._send_soon()
 
     def _next_message(self) -> TimelineOrder | None:
-        return self._orders.popleft() if self._orders else None
+        if not self._orders:
+            return None
+        message = self._orders.popleft()
+        room_bytes = _MAX_ORDERS_BYTES - message.ByteSize()
+        while self._orders and len(message.more) < self._max_more_orders:
+            room_bytes -= self._orders[0].ByteSize()
+            if room_bytes < 0:
+                break
+            message.more.append(self._orders.popleft())
+        return message
 
     def _received(self, message: TimelineNews) -> None:
         self._on_message(message, self.opening.pop(message.timeline, None))
+        self._max_more_orders = self._max_more_orders or message.max_more_orders
         posts_bytes = self._pass_on(message)
         for news in message.more:
             if self.opening and news.timeline in self.opening:

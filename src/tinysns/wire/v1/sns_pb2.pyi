@@ -189,32 +189,36 @@ class Posts(_message.Message):
     def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., cursor: _Optional[int] = ..., caught_up: _Optional[bool] = ..., end_position: _Optional[int] = ..., deleted: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., deletions_cursor: _Optional[int] = ...) -> None: ...
 
 class TimelineOrder(_message.Message):
-    __slots__ = ("timeline", "open", "heartbeats", "is_counted_elsewhere", "shared_messages")
+    __slots__ = ("timeline", "open", "heartbeats", "is_counted_elsewhere", "shared_messages", "more")
     TIMELINE_FIELD_NUMBER: _ClassVar[int]
     OPEN_FIELD_NUMBER: _ClassVar[int]
     HEARTBEATS_FIELD_NUMBER: _ClassVar[int]
     IS_COUNTED_ELSEWHERE_FIELD_NUMBER: _ClassVar[int]
     SHARED_MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
     timeline: int
     open: bytes
     heartbeats: bool
     is_counted_elsewhere: bool
     shared_messages: bool
-    def __init__(self, timeline: _Optional[int] = ..., open: _Optional[bytes] = ..., heartbeats: _Optional[bool] = ..., is_counted_elsewhere: _Optional[bool] = ..., shared_messages: _Optional[bool] = ...) -> None: ...
+    more: _containers.RepeatedCompositeFieldContainer[TimelineOrder]
+    def __init__(self, timeline: _Optional[int] = ..., open: _Optional[bytes] = ..., heartbeats: _Optional[bool] = ..., is_counted_elsewhere: _Optional[bool] = ..., shared_messages: _Optional[bool] = ..., more: _Optional[_Iterable[_Union[TimelineOrder, _Mapping]]] = ...) -> None: ...
 
 class TimelineNews(_message.Message):
-    __slots__ = ("timeline", "posts", "end", "heartbeat_ms", "more")
+    __slots__ = ("timeline", "posts", "end", "heartbeat_ms", "more", "max_more_orders")
     TIMELINE_FIELD_NUMBER: _ClassVar[int]
     POSTS_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
+    MAX_MORE_ORDERS_FIELD_NUMBER: _ClassVar[int]
     timeline: int
     posts: bytes
     end: TimelineEnd
     heartbeat_ms: int
     more: _containers.RepeatedCompositeFieldContainer[TimelineNews]
-    def __init__(self, timeline: _Optional[int] = ..., posts: _Optional[bytes] = ..., end: _Optional[_Union[TimelineEnd, _Mapping]] = ..., heartbeat_ms: _Optional[int] = ..., more: _Optional[_Iterable[_Union[TimelineNews, _Mapping]]] = ...) -> None: ...
+    max_more_orders: int
+    def __init__(self, timeline: _Optional[int] = ..., posts: _Optional[bytes] = ..., end: _Optional[_Union[TimelineEnd, _Mapping]] = ..., heartbeat_ms: _Optional[int] = ..., more: _Optional[_Iterable[_Union[TimelineNews, _Mapping]]] = ..., max_more_orders: _Optional[int] = ...) -> None: ...
 
 class TimelineEnd(_message.Message):
     __slots__ = ("code", "sentence", "status")
