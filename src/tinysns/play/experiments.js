@@ -13,10 +13,10 @@ const EXPERIMENTS = {
     // The leader goes last, to show that it cannot go on alone.
     const voters = hosts.filter(host => host.votes).map(host => host.name).reverse();
     const chosen = voters.toSorted((a, b) => (a === leader) - (b === leader)).slice(0, voters.length - quorum + 1);
-    const orders = chosen.map(host => ["switch", {host, on: false}]);
+    const orders = chosen.map(host => ["switch", {host, on: false, post: host === chosen.at(-1) ? "sent without a quorum" : ""}]);
     return {
       label: `Switch off ${count(chosen.length, "host")}`,
-      action: leader && (() => inOrder(...orders, ["post", {text: "sent without a quorum"}])),
+      action: leader && (() => inOrder(...orders)),
     };
   },
 
