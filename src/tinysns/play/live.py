@@ -124,10 +124,14 @@ class Live:
 
     async def _probe(self) -> None:
         """Send probe writes, but only while a page is open, so that an idle playground uses little CPU."""
-        while True:
-            if self.pages:
-                await self.users.probe()
-            await asyncio.sleep(_PROBE_SECONDS)
+        # After one late answer, a client avoids the leader for a while. With these probes in the client of the posts,
+        # the post of a cut would often miss the leader's log.
+        async with self._cluster.client() as client:
+            session = client.session()
+            while True:
+                if self.pages:
+                    await self.users.probe(session)
+                await asyncio.sleep(_PROBE_SECONDS)
 
     async def _refresh(self) -> None:
         while True:

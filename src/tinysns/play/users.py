@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
-from tinysns.client import Client, TimelinePost
+from tinysns.client import Client, Session, TimelinePost
 from tinysns.client.errors import Definite, Refusal, SnsError, refusal
 from tinysns.domain.writes import PROBE, Answer, Post
 from tinysns.runtime.tasks import Tasks
@@ -89,11 +89,11 @@ class Users:
         self._tasks.start("post", self._await_post(write, self.waiting[-1], answer))
         self._on_change()
 
-    async def probe(self) -> None:
-        """Measure a write that has no effect."""
+    async def probe(self, session: Session | None = None) -> None:
+        """Measure a write that has no effect. By default, it goes through the session of the posts."""
         if len(self._unanswered) < _MAX_WAITING:
             with suppress(SnsError):  # such as a full disk, which a post reports
-                await self._measure(self._session.submit(PROBE))
+                await self._measure((session or self._session).submit(PROBE))
 
     async def _await_post(self, write: Post, post: ShownPost, pending: Awaitable[Answer]) -> None:
         try:
