@@ -1,15 +1,17 @@
 """The state of the playground's page: its hosts, its users and the last failover."""
 
 import asyncio
+import math
 import time
 from collections import deque
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from tinysns.client import Client
+from tinysns.client.waits import ignore_wait
 from tinysns.lessons.log_tail import Row
-from tinysns.local.local_cluster import LocalCluster
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.operators.overview import overview
 from tinysns.play.crowd import Crowd
 from tinysns.play.lesson import QUESTIONS, ShownLesson
@@ -64,6 +66,12 @@ class PageState:
     traffic: Traffic | None = None
 
 
+def page_client(cluster: LocalCluster) -> Client:
+    """Return a client that waits without a deadline or a warning, because the page shows each outage."""
+    limits = replace(HOWEVER_SLOW, deadline_seconds=math.inf)
+    return Client(cluster.client_routers, ca=cluster.ca, limits=limits, on_wait=ignore_wait)
+
+
 class Live:
     def __init__(self, cluster: LocalCluster, client: Client, tasks: Tasks) -> None:
         self._cluster, self._tasks = cluster, tasks
@@ -106,7 +114,7 @@ class Live:
     def set_crowd(self, present: bool) -> None:
         if present and self._crowd is None:
             crowd = Crowd(self.users.position)
-            self._crowd = crowd, self._tasks.start("crowd", crowd.read(self._cluster.client))
+            self._crowd = crowd, self._tasks.start("crowd", crowd.read(lambda: page_client(self._cluster)))
         elif not present and self._crowd is not None:
             self._tasks.start("end of the crowd", cancel(self._crowd[1]))
             self._crowd = None
@@ -126,7 +134,7 @@ class Live:
         """Send probe writes, but only while a page is open, so that an idle playground uses little CPU."""
         # After one late answer, a client avoids the leader for a while. With these probes in the client of the posts,
         # the post of a cut would often miss the leader's log.
-        async with self._cluster.client() as client:
+        async with page_client(self._cluster) as client:
             session = client.session()
             while True:
                 if self.pages:
