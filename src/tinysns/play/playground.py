@@ -1,7 +1,6 @@
 """Start the cluster of `sns play`, print the commands to try, and clean up at the end."""
 
 import asyncio
-import math
 import os
 import shlex
 import shutil
@@ -10,19 +9,17 @@ import socket
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 import uvloop
 
-from tinysns.client import Client
-from tinysns.client.waits import ignore_wait
 from tinysns.local import published
-from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
+from tinysns.local.local_cluster import LocalCluster
 from tinysns.local.ports import skip_some_ports
 from tinysns.play import registration
-from tinysns.play.live import LEADER_PID, Live
+from tinysns.play.live import LEADER_PID, Live, page_client
 from tinysns.play.users import FOLLOWER, WRITER
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings, load
@@ -188,8 +185,7 @@ async def _serve(
 
     tasks = Tasks(on_crash)
     await cluster.ready()
-    limits = replace(HOWEVER_SLOW, deadline_seconds=math.inf)
-    async with Client(cluster.client_routers, ca=cluster.ca, limits=limits, on_wait=ignore_wait) as client:
+    async with page_client(cluster) as client:
         live = Live(cluster, client, tasks)
         try:
             await live.begin()
