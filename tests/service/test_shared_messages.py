@@ -35,6 +35,8 @@ async def live(master: Member, users: Sequence[str], **wishes: bool) -> AsyncIte
     """Provide a stream whose timelines have caught up. Their numbers start at 1."""
     stream = master.sns.Timelines(timeout=60)
     await stream.write(TimelineOrder(**wishes))
+    if wishes.get("shared_messages"):
+        assert await stream.read() == TimelineNews(max_more_orders=MAX_MORE_ORDERS)
     for number, user in enumerate(users, 1):
         request = TimelineRequest(user=user, quiet=True)
         await stream.write(TimelineOrder(timeline=number, open=request.SerializeToString()))
@@ -92,6 +94,7 @@ async def test_orders_share_a_message_up_to_the_limit_that_the_master_sends(mast
     stream = master.sns.Timelines(timeout=60)
     await stream.write(TimelineOrder(timeline=1, open=request, shared_messages=True))
     assert (await stream.read()).max_more_orders == MAX_MORE_ORDERS
+    await read(stream, 1)
     numbers = range(2, 2 + MAX_MORE_ORDERS)
     await stream.write(TimelineOrder(timeline=1, more=[TimelineOrder(timeline=n, open=request) for n in numbers]))
     assert {news.timeline for news in unpacked(*await read(stream, len(numbers)))} == {*numbers}

@@ -26,6 +26,7 @@ from tinysns.wire.v1.sns_pb2 import TimelineEnd, TimelineNews, TimelineOrder, Ti
 
 MAX_MORE_ORDERS = 31  # the orders of one message take one turn of the event loop
 _STREAM = -1  # in the feed: the number for news of the stream itself
+_ORDER_LIMIT = -2  # in the feed: the number for the message that announces MAX_MORE_ORDERS
 
 
 class SharedStream:
@@ -36,7 +37,6 @@ class SharedStream:
         self._beating, self._cluster_clients = timelines.beating, timelines.cluster_clients
         self._wants_heartbeats = False
         self._wants_shared_messages = False
-        self._has_sent_order_limit = False
         self._heartbeat = Alarm(partial(feed.put, _STREAM, Delivery()))
         self._beat_at = self._replan_at = 0.0
         self._end_sent = asyncio.Event()
@@ -68,6 +68,8 @@ class SharedStream:
                 self._end_sent.set()
             elif not isinstance(news, Delivery):
                 continue
+            elif number == _ORDER_LIMIT:
+                message = TimelineNews(max_more_orders=MAX_MORE_ORDERS)
             elif number != _STREAM:
                 message = TimelineNews(timeline=number, posts=news.serialised())
             elif self._feed.numbers:
@@ -75,16 +77,13 @@ class SharedStream:
             else:
                 self._beating.pop(self._feed, None)
                 continue
-            if self._wants_shared_messages and number != _STREAM:
+            if self._wants_shared_messages and number >= 0:
                 self._add_more(message)
             if self._feed in self._beating:
                 message.heartbeat_ms = self._plan_heartbeat()
             return message.SerializeToString()
 
     def _add_more(self, message: TimelineNews) -> None:
-        if not self._has_sent_order_limit:
-            self._has_sent_order_limit = True
-            message.max_more_orders = MAX_MORE_ORDERS
         for number, news in self._feed.more():
             if isinstance(news, Delivery):
                 message.more.add(timeline=number, posts=news.serialised())
@@ -105,7 +104,9 @@ class SharedStream:
             sentence = f"`more` has {len(message.more)} orders; send at most {MAX_MORE_ORDERS} in one message"
             raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "BAD_ORDER", sentence)
         self._wants_heartbeats |= message.heartbeats
-        self._wants_shared_messages |= message.shared_messages
+        if message.shared_messages and not self._wants_shared_messages:
+            self._wants_shared_messages = True
+            self._feed.put(_ORDER_LIMIT, Delivery())  # at once, so that a spare link has it before a failover
         for order in (message, *message.more):
             if order.open:
                 await self._open(order.timeline, order.open, is_counted=not order.is_counted_elsewhere)
