@@ -9,6 +9,9 @@ pub struct Limits {
     pub entry_bytes: usize,
     /// Rounds that a leader has on their way at once. The next one waits for a commit. More are slower (measured).
     pub rounds: usize,
+    /// A round with so many proposals waits for no more. They share its cost already, and their writers may be all
+    /// that there are.
+    pub enough_proposals: usize,
     /// The commands of one round. Further ones wait for the next round. A leader encodes a round in one turn, for each
     /// voter, so larger rounds would make it look silent.
     pub round_bytes: usize,
@@ -35,6 +38,7 @@ impl Default for Limits {
         Limits {
             entry_bytes: 128 << 10,
             rounds: 2,
+            enough_proposals: 16,
             round_bytes: 1 << 20,
             append_bytes: 1 << 20,
             pending_bytes: 64 << 20,

@@ -143,6 +143,10 @@ impl Queue {
         self.items.is_empty()
     }
 
+    pub fn len(&self) -> usize {
+        self.items.len()
+    }
+
     pub fn rounds(&self) -> usize {
         self.rounds.len()
     }

@@ -134,7 +134,7 @@ impl Member {
     }
 
     /// A lone write never waits. While rounds are on their way, or follow each other closely on a busy machine, the
-    /// next one waits a little so that it grows.
+    /// next one waits a little so that it grows, unless it is large enough.
     fn may_begin_round(&mut self) -> bool {
         let now = self.now.monotonic;
         self.queue.committed(self.raft.raft.raft_log.committed); // by a quorum, perhaps without this member's disk
@@ -144,7 +144,8 @@ impl Member {
         }
         let gather = if self.queue.rounds() == 0 { Duration::ZERO } else { self.timing.gather };
         let earliest = self.last_round + self.timing.gather_when_late(self.now.owner_late);
-        if now < *self.gather_until.get_or_insert(earliest.max(now + gather)) {
+        let is_small = self.queue.len() < self.limits.enough_proposals;
+        if is_small && now < *self.gather_until.get_or_insert(earliest.max(now + gather)) {
             return false;
         }
         (self.gather_until, self.last_round) = (None, now);

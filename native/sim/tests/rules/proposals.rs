@@ -60,6 +60,15 @@ fn rounds_are_fewer_on_a_busy_machine() {
 }
 
 #[test]
+fn a_large_round_does_not_wait_on_a_busy_machine() {
+    let mut group = World::idle_with(3, |plan| plan.owner_late = ms(1));
+    let first = group.write(1, 1);
+    group.until(ms(10), |group| group.checker.executed(first) == 1);
+    let sessions: Vec<_> = (0..group.plan.limits.enough_proposals).map(|_| group.write(1, 1)).collect();
+    group.until(ms(8), |group| sessions.iter().all(|session| group.checker.executed(*session) == 1));
+}
+
+#[test]
 fn a_follower_where_no_client_waits_learns_of_a_commit_with_the_next_heartbeat() {
     let mut group = World::idle_with(4, |plan| plan.lazy_members = vec![2, 3]);
     let before = group.status(1).commit;
