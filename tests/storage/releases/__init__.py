@@ -10,6 +10,7 @@ Some releases have two clusters. From 0.3.0 on, each has a reader (h4) and delet
     0.3.0-members   changed members
     0.4.0           posts that were dropped as new ones arrived
     0.4.0-keys      recorded post keys, a sign-up, a rise of the level, and an expiry that the state of h4 lacks
+    0.5.0           level 5: deletions and posts with keys are numbered writes in its log
 
 record.py writes the files of a new release.
 """
@@ -25,7 +26,7 @@ import msgspec
 
 from tinysns.client import Listing, TimelinePost
 
-RELEASES = ("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys")
+RELEASES = ("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys", "0.5.0")
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
 
