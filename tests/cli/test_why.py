@@ -18,7 +18,9 @@ from tinysns.cli.causes import of_data_folder
 from tinysns.cli.units import Unit, read_unit
 from tinysns.cli.why import Known, crashes_in_journal, disk, lines
 from tinysns.domain.events import Elected, Ended
+from tinysns.local.cuts import Cuts
 from tinysns.local.local_settings import LocalHost, settings_files, to_toml
+from tinysns.operators.advice import PLAYGROUND
 from tinysns.operators.status import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 from tinysns.runtime.recent_log import Entry
 
@@ -159,6 +161,8 @@ def test_an_empty_file_is_a_cause_with_a_next_step(
     found = dict(json.loads(result.stdout))
     assert str(tmp_path / file) in found["cause"]
     assert "deploy.yml" in found["next"]
+    Cuts(tmp_path).folder.mkdir()
+    assert "`sns play`" in dict(json.loads(sns("why", "--json").stdout))["next"]
 
 
 @pytest.mark.parametrize(("limit", "causes"), [("16", 2), ("4915", 1), ("infinity", 1)])
@@ -309,3 +313,23 @@ def test_the_evidence_needs_no_compiled_library(tmp_path: Path) -> None:
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, check=False)
     assert done.returncode == 3, done.stderr
     assert [key for key, _ in json.loads(done.stdout)] == ["cause", "next", "unit", "journal"]
+
+
+@pytest.mark.parametrize("log", [known().log, ()], ids=["later", "first"])
+def test_a_leader_is_shown_before_its_election_is_logged(log: tuple[Entry, ...]) -> None:
+    master = replace(known().master, leader=1, term=8, listed=(ListedMaster("h1", 1), ListedMaster("h3", 3)))
+    found = said(known(master=master, log=log))
+    assert found["leads"] == "h1, term 8"
+    assert found["because"].startswith("unknown")
+
+
+def test_a_playground_needs_no_playbook_for_damaged_data_or_a_removal() -> None:
+    why = "the data cannot be used; to rebuild this master, run ansible-playbook playbooks/replace.yml"
+    slave = replace(known().slave, state="backing-off", master_problem=why)
+    damaged = known(master=SILENT_MASTER, slave=slave, log=(Entry(NOW, "master", 41, "ERROR", f"exit: {why}"),))
+    removed = known(master=MasterState("b:1", name="h2", node=2, voters=(1, 3), next_node=4))
+    for host in (damaged, removed):
+        assert "playbook" in said(host)["next"]
+        found = said(replace(host, place=PLAYGROUND))
+        assert "playbook" not in str(found)
+        assert "`sns play`" in found["next"]

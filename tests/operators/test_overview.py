@@ -174,3 +174,22 @@ def test_only_voters_that_reach_each_other_count_for_a_quorum() -> None:
 def test_one_standby_does_not_depose_the_leader(change: dict, role: Role, spare: int, writes: Writes) -> None:
     found = overview([member("h1"), member("h2"), member("h3", **change)], 3)
     assert (found.leader, found.roles["h3"], found.spare_voters, found.writes) == ("h1", role, spare, writes)
+
+
+@pytest.mark.parametrize("is_playground", [False, True])
+def test_only_a_deployment_gets_playbooks_for_damaged_data_or_a_removal(is_playground: bool) -> None:
+    status = World(off=[4], is_playground=is_playground).status()
+    slave = replace(status.slaves[3], unreachable="", master_problem="it is damaged; run ansible-playbook deploy.yml")
+    listed = tuple(ListedMaster(f"h{n}", n) for n in (1, 2, 4))
+    masters = tuple(replace(m, voters=(1, 2, 4), next_node=5, listed=listed) for m in status.masters)
+    found = [*problems_of(replace(status, masters=masters, slaves=(*status.slaves[:3], slave)))]
+    for cause in ("was removed", "is unhealthy: it is damaged"):
+        [problem] = (problem for problem in found if cause in problem.sentence)
+        assert ("playbook" in str(problem), "`sns play`" in str(problem)) == (not is_playground, is_playground)
+
+
+def test_the_start_of_a_master_is_reported_once() -> None:
+    status = World(off=[4]).status()
+    slave = replace(status.slaves[3], unreachable="", state="starting", master_problem="starting")
+    [problem] = replace(status, slaves=(*status.slaves[:3], slave)).problems()
+    assert problem.count("starting") == 1

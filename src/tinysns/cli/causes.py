@@ -14,7 +14,7 @@ from tinysns.cli.units import Unit, journal_command
 from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS
 from tinysns.domain.events import Ended
 from tinysns.operators import health
-from tinysns.operators.advice import DEPLOYED, PLAYGROUND, Advice
+from tinysns.operators.advice import DEPLOYED, NEW_PLAYGROUND, PLAYGROUND, Advice
 from tinysns.operators.evidence import overview_of
 from tinysns.operators.status import ClusterStatus, MasterState, RouterState, SlaveState
 from tinysns.runtime import recent_log
@@ -34,7 +34,7 @@ class Cause:
 
     def at(self, place: Advice) -> "Cause":
         """Return this cause with the step for this place. A playground has no units that could give evidence."""
-        return Cause(self.sentence, self.in_playground) if place is PLAYGROUND else self
+        return Cause(place.fit(self.sentence), place.fit(self.in_playground)) if place is PLAYGROUND else self
 
 
 HEALTHY = Cause(
@@ -46,14 +46,14 @@ HEALTHY = Cause(
 
 def of_file(problem: str) -> Cause:
     """Explain a file with settings or certificates that cannot be used."""
-    return Cause(problem, "run ansible-playbook deploy.yml, which writes the file again")
+    return Cause(problem, "run ansible-playbook deploy.yml, which writes the file again", in_playground=NEW_PLAYGROUND)
 
 
 def of_removal(master: MasterState, others: Sequence[MasterState]) -> Iterator[Cause]:
     """Yield a cause if the log of this master, or of another one, shows that it was removed."""
     if any(one.has_removed(master) for one in (master, *others)):
         problem = health.of_removed(master, others)
-        yield Cause(problem.sentence, problem.next_step, in_playground=problem.next_step)
+        yield Cause(problem.sentence, problem.next_step, in_playground=NEW_PLAYGROUND)
 
 
 def of_task_limit(unit: Unit) -> Iterator[Cause]:

@@ -142,7 +142,7 @@ def _role(master: MasterState, status: ClusterStatus, found: Overview) -> Text:
 def _slave(slave: SlaveState, backup_router: RouterState | None) -> tuple[str | Text, ...]:
     if slave.unreachable:
         return slave.name, "slave", "", "", _bad("no answer")
-    state = _good("up") if slave.state == "serving" else _bad(slave.state)
+    state = _good("up") if slave.state == "serving" else _bad(slave.shown_state)
     if backup_router is not None:
         state.append(", ").append(_bad("no backup router") if backup_router.unreachable else _good("backup router"))
     return slave.name, "slave", str(slave.pid), "", state, "", "", "", "", _since(slave.started_unix_ns)

@@ -28,7 +28,7 @@ from tinysns.cli.status_table import duration
 from tinysns.cli.units import RUN, Unit, evidence, output_of, read_unit
 from tinysns.domain import events
 from tinysns.domain.events import Elected, Ended
-from tinysns.operators.advice import DEPLOYED, Advice
+from tinysns.operators.advice import DEPLOYED, PLAYGROUND, Advice
 from tinysns.operators.evidence import overview_of
 from tinysns.operators.overview import Writes
 from tinysns.operators.status import (
@@ -86,7 +86,9 @@ class Known:
 class CannotLook(click.ClickException):
     """A file of this host cannot be used, so that `cause` is all that `sns why` finds."""
 
-    def __init__(self, cause: Cause) -> None:
+    def __init__(self, problem: str, config: Path) -> None:
+        is_playground = os.path.isdir(config.parent / "cuts")  # the settings cannot tell the place
+        cause = causes.of_file(problem).at(PLAYGROUND if is_playground else DEPLOYED)
         super().__init__(f"{cause.sentence}; {cause.next_step}")
         self.cause = cause
 
@@ -99,7 +101,7 @@ def explain(config: Path) -> list[tuple[str, str]]:
     try:
         return _explain(config)
     except OSError as e:  # the CA certificate, or the folder itself
-        raise CannotLook(causes.of_file(f"cannot use {e.filename or config}: {e.strerror}")) from None
+        raise CannotLook(f"cannot use {e.filename or config}: {e.strerror}", config) from None
 
 
 def _explain(config: Path) -> list[tuple[str, str]]:
@@ -167,7 +169,7 @@ def _settings(file: Path, kind: type[T]) -> T:
     try:
         return load(file, kind)
     except SettingsError as e:
-        raise CannotLook(causes.of_file(f"the service cannot start with its settings: {e}")) from None
+        raise CannotLook(f"the service cannot start with its settings: {e}", file.parent) from None
 
 
 def _router_unit() -> Unit:
@@ -210,11 +212,12 @@ def lines(known: Known) -> Iterator[tuple[str, str]]:
     yield "log", _positions(known)
     yield "disk", known.disk
     recent = [entry for entry in known.log if entry.is_bad and known.at - entry.at < _RECENT_SECONDS]
-    bad = [entry for entry in recent if not any(_gist(entry) in f"{c.sentence}; {c.next_step}" for c in found)]
+    fit = known.place.fit
+    bad = [entry for entry in recent if not any(fit(_gist(entry)) in f"{c.sentence}; {c.next_step}" for c in found)]
     if not bad:
         yield "matters", f"no {'other ' if recent else ''}warnings in the last 24 hours"
     for entry in bad[-_SHOWN_WARNINGS:]:
-        yield "matters", f"{_clock(entry.at)} {entry.kind}: {entry.sentence}"
+        yield "matters", f"{_clock(entry.at)} {entry.kind}: {fit(entry.sentence)}"
 
 
 def _causes(known: Known) -> Iterator[Cause]:
@@ -259,6 +262,12 @@ def _gist(entry: recent_log.Entry) -> str:
 
 def _leadership(known: Known) -> Iterator[tuple[str, str]]:
     elections = [entry for entry in known.log if entry.leader]
+    master = known.master
+    leader = next((one.name for one in master.listed if one.node == master.leader), "")
+    if leader and master.term > (elections[-1].term if elections else 0):  # a master logs an election after a pause
+        yield "leads", f"{leader}, term {master.term}"
+        yield "because", "unknown: the recent log lacks this election; run `sns why` again, or see `sns logs`"
+        return
     if not elections:
         yield "leads", "unknown: no leader since this host was started"
         return

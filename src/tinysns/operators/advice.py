@@ -1,6 +1,10 @@
 """The next steps that depend on the place. A playground has no playbooks, no systemd and no firewall."""
 
+import re
 from dataclasses import dataclass
+
+NEW_PLAYGROUND = "start a new playground: run `sns play` without --keep, or with an empty folder"
+_NEEDS_DEPLOYMENT = re.compile(r"ansible-playbook|playbooks/|docs/deploying\.md|restore (a|it from a) backup")
 
 
 @dataclass(frozen=True, slots=True)
@@ -14,6 +18,12 @@ class Advice:
     reach: str  # the host answers others
     speed_up: str
     finish: str  # the members differ from the settings
+
+    def fit(self, message: str) -> str:
+        """Replace each remedy that does not work here. Servers do not know their place, and assume a deployment."""
+        if self is DEPLOYED:
+            return message
+        return "; ".join(NEW_PLAYGROUND if _NEEDS_DEPLOYMENT.search(part) else part for part in message.split("; "))
 
 
 DEPLOYED = Advice(
@@ -32,5 +42,5 @@ PLAYGROUND = Advice(
     reconnect="reconnect the hosts on the playground's page, or empty its folder `cuts`",
     reach="resume {} on the playground's page",
     speed_up="wait for {}, or end programs that keep this machine busy",
-    finish="start `sns play` again",
+    finish=NEW_PLAYGROUND,
 )

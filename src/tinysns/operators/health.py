@@ -32,6 +32,11 @@ class Problem:
 
 def problems_of(cluster: "ClusterStatus") -> Iterator[Problem]:
     """Yield the problems of the whole cluster, then one for each affected host. Hosts that do not answer come first."""
+    fit = cluster.advice.fit
+    return (replace(p, sentence=fit(p.sentence), next_step=fit(p.next_step)) for p in _problems(cluster))
+
+
+def _problems(cluster: "ClusterStatus") -> Iterator[Problem]:
     removed = [of_removed(master, cluster.masters) for master in cluster.removed]
     cluster = _without_removed(cluster)
     found = overview_of(cluster)
@@ -135,8 +140,8 @@ def _of_silence(cluster: "ClusterStatus", master: "MasterState", slave: "SlaveSt
 
 
 def _report_of(slave: "SlaveState") -> str:
-    why = f": {slave.master_problem}" if slave.master_problem else ""
-    return f"the slave {slave.name or slave.address} reports that its master is {slave.state}{why}"
+    why = f": {slave.master_problem}" if slave.master_problem not in ("", slave.state) else ""
+    return f"the slave {slave.name or slave.address} reports that its master is {slave.shown_state}{why}"
 
 
 def _title(cluster: "ClusterStatus", router: "RouterState") -> str:

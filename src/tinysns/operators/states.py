@@ -118,3 +118,8 @@ class SlaveState:
     started_unix_ns: int = 0
     release: str = ""
     master_problem: str = ""
+
+    @property
+    def shown_state(self) -> str:
+        """The state for people. Programs read `state`, so its values stay the same in all releases."""
+        return "unhealthy" if self.state == "unwell" else self.state
