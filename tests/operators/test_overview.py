@@ -193,3 +193,7 @@ def test_the_start_of_a_master_is_reported_once() -> None:
     slave = replace(status.slaves[3], unreachable="", state="starting", master_problem="starting")
     [problem] = replace(status, slaves=(*status.slaves[:3], slave)).problems()
     assert problem.count("starting") == 1
+
+
+def test_a_cut_is_named_while_a_paused_host_could_be_on_either_side() -> None:
+    assert "h3 is cut off from h1" in World(voters=3, hung=[2], cut=[3]).status().problems()

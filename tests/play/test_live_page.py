@@ -177,7 +177,7 @@ def test_a_post_stays_uncommitted_on_a_cut_off_leader_and_is_replaced_at_its_ret
     def wait_for_probes() -> None:
         page.wait_for(f"writes.at(-1).number > {page.wait_for('writes.at(-1)?.number') + MAX_ROWS}")
 
-    for _ in range(5):  # on a busy machine, the leader can change before the post reaches it
+    for _ in range(5):  # on a busy machine, the client can avoid a late leader, so the post misses its log
         wait_for_probes()
         leader, position = page.wait_until_healthy(), last_post(page)
         page.click(f"{card(leader)} .cut")

@@ -163,6 +163,7 @@ def _of_silent_routers(cluster: "ClusterStatus") -> Iterator[Problem]:
 def _of_refusal(cluster: "ClusterStatus", found: Overview, master: "MasterState") -> Iterator[Problem]:
     name, advice = master.name or master.address, cluster.advice
     inspect = advice.inspect.format(name)
+    others = [] if master.serving else [member.name for member in members_of(cluster) if name in member.cut_from]
     if master.serving:
         if master.problem:
             yield Problem(f"the master {name} refuses posts: {master.problem}", inspect)
@@ -171,8 +172,7 @@ def _of_refusal(cluster: "ClusterStatus", found: Overview, master: "MasterState"
         yield Problem(f"the master {name} has stepped aside: {master.problem}", step, spares_quorum=True)
     elif not master.lacks_only_a_leader:
         yield Problem(f"the master {name} does not serve: {master.problem or 'reason unknown'}", inspect)
-    elif found.roles[master.name] is Role.CUT_OFF:
-        others = (member.name for member in members_of(cluster) if name in member.cut_from)
+    elif found.roles[master.name] is Role.CUT_OFF or (others and found.writes is Writes.AWAIT_QUORUM):
         yield Problem(f"{name} is cut off from {', '.join(others)}", advice.reconnect)
     elif found.leader or found.writes is Writes.UNKNOWN:
         yield Problem(master.problem, _AGAIN + advice.reconnect)
