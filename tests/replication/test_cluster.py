@@ -10,6 +10,7 @@ import pytest
 from tests.replication.bad_disks import SmallDisk, small_disk
 from tests.replication.cluster import Member, running, until
 from tests.replication.faults import hanging_database
+from tinysns.domain import pace
 from tinysns.domain.events import Elected
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS
 from tinysns.domain.writes import Follow, Login, Outcome, Post, check_write
@@ -345,3 +346,17 @@ async def test_everything_answered_survives_a_kill_of_all(tmp_path: Path) -> Non
         again = [(await leader.write(5, n, Post("ann", (str(n),)))).position for n in range(2, 30)]
         assert again == positions
         await cluster.equal()
+
+
+async def test_a_member_logs_its_first_leader_without_a_pause(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise, `sns why` on a restarted host names the leader from before the restart."""
+    monkeypatch.setattr(pace, "FAILOVER_SECONDS", 3600.0)
+    caplog.set_level(logging.INFO)
+    async with running(tmp_path) as cluster:
+        await cluster.settled()
+        await until(
+            lambda: sum(isinstance(record.msg, Elected) for record in caplog.records) == len(cluster.alive),
+            "all members have logged the leader",
+        )

@@ -97,6 +97,7 @@ class Replica:
         self._decisions: deque[asyncio.Future[raftnode.Decided]] = deque()  # one for each unanswered change of members
         self._change: asyncio.Future[None] | None = None
         self._unlogged: list[Elected | FirstCommit] = []
+        self._has_seen_leader = False
         self._closed = False
         self._leads_since = -math.inf
         self._refusal = self._problems.refusal
@@ -370,7 +371,11 @@ class Replica:
                     lost_ms=event.lost_ms,
                     asked_ms=event.asked_ms,
                 )
-                self._log_soon(elected)
+                if self._has_seen_leader:
+                    self._log_soon(elected)
+                else:  # until this line, `sns why` names the leader from before the restart
+                    log.info(elected)
+                self._has_seen_leader = True
             case raftnode.FirstCommit():
                 self._log_soon(FirstCommit(term=event.term, at=event.at))
             case raftnode.Note():
