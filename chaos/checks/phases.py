@@ -26,15 +26,25 @@ class Steps:
 
 
 def elections(journal: Iterable[JournalEntry]) -> list[Election]:
-    """Return the elections whose winner has logged them, in order of time."""
+    """Return the elections in order of time.
+
+    A winner that is killed within pace.FAILOVER_SECONDS has logged nothing. Then the first other master counts.
+    """
     noticed_ns: dict[int, int] = {}
     winners: dict[int, tuple[str, int]] = {}
+    seen: dict[int, tuple[str, int]] = {}
+    lost_terms = set[int]()
     for entry in journal:
         if isinstance(event := entry.event, Elected):
             lost_ns = entry.at_ns - round(event.lost_ms * NS_PER_MS)
             noticed_ns[event.term] = min(lost_ns, noticed_ns.get(event.term, lost_ns))
             if event.here:
                 winners[event.term] = entry.host, entry.at_ns
+            if event.lost:
+                lost_terms.add(event.lost_term)
+                winner = event.leader, entry.at_ns
+                seen[event.term] = min(winner, seen.get(event.term, winner))
+    winners = {term: seen[term] for term in seen.keys() & lost_terms} | winners
     found = (Election(term, host, noticed_ns[term], at_ns) for term, (host, at_ns) in winners.items())
     return sorted(found, key=lambda election: election.elected_ns)
 

@@ -42,6 +42,14 @@ def test_a_wait_without_a_new_leader_has_no_phases(event: Event | None) -> None:
     )
 
 
+def test_an_election_counts_if_its_winner_was_killed_before_it_logged() -> None:
+    seen = structs.replace(ELECTED, here=False)
+    following = structs.replace(ELECTED, leader="h4", term=7, lost="h3", lost_term=6)
+    lines = (310, "h1", seen), (309, "h4", seen), (400, "h4", following)
+    found = elections(JournalEntry(ms * MS, host, "", event) for ms, host, event in lines)
+    assert [(one.term, one.host, one.elected_ns) for one in found] == [(6, "h3", 309 * MS), (7, "h4", 400 * MS)]
+
+
 class HourAhead(FakeHosts):
     """Hosts with another clock, and with a journal. A fault had set their clock back when they wrote some lines."""
 
