@@ -97,7 +97,7 @@ def test_no_statement_is_false_and_no_host_has_two_lines() -> None:
             assert world.hidden or world.hung, world
         else:
             assert (found.writes is Writes.SUCCEED) is bool(working), world
-        if found.spare_voters >= 0 or "may fail" in found.detail:
+        if (found.leader and found.running >= found.quorum) or "may fail" in found.detail:
             assert found.quorum <= found.running <= sum(n <= world.voters for n in working), world
         assert found.leader or problems[0].sentence == found.cause, world
         named = [problem.host for problem in problems[0 if found.leader else 1 :]]
@@ -173,7 +173,7 @@ def test_only_voters_that_reach_each_other_count_for_a_quorum() -> None:
 )
 def test_one_standby_does_not_depose_the_leader(change: dict, role: Role, spare: int, writes: Writes) -> None:
     found = overview([member("h1"), member("h2"), member("h3", **change)], 3)
-    assert (found.leader, found.roles["h3"], found.spare_voters, found.writes) == ("h1", role, spare, writes)
+    assert (found.leader, found.roles["h3"], found.running - found.quorum, found.writes) == ("h1", role, spare, writes)
 
 
 @pytest.mark.parametrize("is_playground", [False, True])

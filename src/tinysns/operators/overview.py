@@ -80,11 +80,6 @@ class Overview:
     detail: str  # whole sentences that follow the headline
     cause: str  # why no leader is known; else empty
 
-    @property
-    def spare_voters(self) -> int:
-        """How many more voters can fail before writes stop. It is negative if fewer than a quorum work."""
-        return self.running - self.quorum if self.leader else min(self.running - self.quorum, -1)
-
 
 def quorum_of(voters: int) -> int:
     return voters // 2 + 1

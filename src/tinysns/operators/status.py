@@ -14,7 +14,6 @@ from tinysns.client._links.lookup import look_up
 from tinysns.client._links.reasons import no_router_answers, reason
 from tinysns.client.errors import Indefinite, Unreachable
 from tinysns.operators.advice import DEPLOYED, PLAYGROUND, Advice
-from tinysns.operators.evidence import overview_of
 from tinysns.operators.health import problems_of
 from tinysns.operators.states import KnownMaster as KnownMaster
 from tinysns.operators.states import ListedMaster as ListedMaster
@@ -87,7 +86,7 @@ class ClusterStatus:
     @property
     def spare_voters(self) -> int:
         """How many more voters can fail before writes stop. It is negative if fewer than a quorum work."""
-        return overview_of(self).spare_voters
+        return sum((m.serving or m.aside) and m.node in self.voters for m in self.masters) - (len(self.voters) // 2 + 1)
 
     @property
     def advice(self) -> Advice:
