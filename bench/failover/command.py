@@ -95,6 +95,7 @@ def command(against: str, turns: int, output: Path) -> None:
     with ExitStack() as stack:
         for lab in labs:
             stack.enter_context(lab.deployed())
+        os.sync()  # otherwise, the first turn shares the disk with the files of both deploys
         for lab in labs * turns:
             load = lab.kill_leaders(load)
     commits = f"Ours is {ours.checkout.commit}, theirs is {theirs.checkout.commit}. The load is `{load}`."
