@@ -12,6 +12,7 @@ from tests.integration.crashes import UNDISTURBED
 from tests.integration.forgiving_slave import FORGIVING
 from tests.integration.patient_master import PATIENT_MASTER
 from tinysns.local.local_cluster import LocalCluster
+from tinysns.operators.advice import DEPLOYED
 
 CLUSTER = {
     # A hung master is killed soon, but not one that a busy machine keeps waiting for a moment.
@@ -55,3 +56,10 @@ async def service(_shared_service: LocalCluster) -> AsyncIterator[LocalCluster]:
 def tag() -> str:
     """A prefix for user names that no other test has."""
     return f"case{next(_cases)}."
+
+
+@pytest.fixture
+def as_deployed(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let status and diagnosis in this process give the advice for a deployment, although the cluster is local."""
+    for module in ("operators.status", "cli.why"):
+        monkeypatch.setattr(f"tinysns.{module}.advice_for", lambda _: DEPLOYED)

@@ -14,7 +14,7 @@ from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators import status
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc, sns_pb2, sns_pb2_grpc
 
-pytestmark = pytest.mark.cluster
+pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("as_deployed")]
 
 TEXT = "a post that rots"
 PAGE_BYTES = 4096

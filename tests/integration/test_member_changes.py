@@ -56,6 +56,7 @@ def without(table: Table, name: str, addresses: set[str]) -> Table:
     return kept
 
 
+@pytest.mark.usefixtures("as_deployed")
 async def test_a_host_that_was_off_during_its_removal_is_told_how_to_clean_it(
     make_service: Callable[..., LocalCluster],
 ) -> None:

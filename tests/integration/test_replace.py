@@ -98,6 +98,7 @@ async def copy_while_it_is_stopped(service: LocalCluster, host: str) -> Path:
 
 
 @pytest.mark.parametrize(("copy", "new"), [(copy_while_it_runs, 6), (copy_while_it_is_stopped, 7)])
+@pytest.mark.usefixtures("as_deployed")
 async def test_an_older_copy_of_the_data_does_not_vote_and_names_the_remedy(
     service: LocalCluster, copy: Callable[[LocalCluster, str], Awaitable[Path]], new: int
 ) -> None:
