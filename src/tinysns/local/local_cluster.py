@@ -388,9 +388,11 @@ def _programs(host: str) -> tuple[str, ...]:
 
 def _prefer_earlier_ports(folder: Path) -> None:
     """Let the clients of an earlier run in this folder find the cluster again."""
-    with suppress(OSError, ValueError, LookupError):  # no earlier run, or it has not finished the file
-        router = tomllib.loads((folder / "h1/client.toml").read_text())["routers"][0]
-        prefer_block_of(int(router.rpartition(":")[2]))
+    file = folder / "h1/client.toml"
+    with suppress(OSError, ValueError, LookupError):  # an earlier run may not have finished the file
+        if file.is_file():  # a device or a pipe may have no end
+            router = tomllib.loads(file.read_text())["routers"][0]
+            prefer_block_of(int(router.rpartition(":")[2]))
 
 
 def _host(n: int, votes: bool, metrics: bool) -> LocalHost:
