@@ -10,6 +10,7 @@ import random
 import socket
 import threading
 import time
+from collections import Counter
 from collections.abc import AsyncIterator, Coroutine
 from typing import Any, Self
 
@@ -165,7 +166,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.streams = 0
         self.timelines = 0  # that were opened
         self.shared_timelines = 0  # that are open
-        self.sent = 0  # posts to timelines
+        self.sent = Counter[str]()  # posts to the timelines of each user
         self.refusing = ""
         self.full = False  # of timelines
         self.turned_away = 0  # because of that
@@ -262,7 +263,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             posts = self.model.newest(request.user, request.newest)
             cursor = self.model.cursor
             yield sns_pb2.Posts(posts=posts, cursor=cursor)
-            self.sent += len(posts)
+            self.sent[request.user] += len(posts)
         has_caught_up = False
         while True:
             grown = self.model.grown
@@ -272,7 +273,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             if posts:
                 cursor = posts[-1].position
                 yield sns_pb2.Posts(posts=posts)
-                self.sent += len(posts)
+                self.sent[request.user] += len(posts)
             elif request.until_now:
                 return
             else:

@@ -189,7 +189,7 @@ async def test_a_slow_consumer_stops_the_service_instead_of_filling_its_memory(
         assert len(posts._subscription._unread) <= 2, (
             "the client holds 150 posts at most, and drops what was on the way"
         )
-        assert sum(m.sent for m in cluster.masters) <= 300 * sum(opened)
+        assert sum(m.sent.total() for m in cluster.masters) <= 300 * sum(opened)
         assert [m.timelines for m in cluster.masters] == opened
         positions += [(await anext(posts)).position for _ in range(599)]
     assert positions == [post.position for post in cluster.model.posts]

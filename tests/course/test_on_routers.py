@@ -280,7 +280,8 @@ async def test_an_answer_of_a_newer_release_ends_neither_the_router_nor_the_stre
 
 @pytest.mark.seconds
 async def test_a_client_that_does_not_read_blocks_only_its_own_stream(cluster: Cluster, client: CourseClient) -> None:
-    async with client.timeline("follower") as slow, client.timeline("follower") as other:
+    cluster.write(Login("slow"), Follow("slow", "ann"))
+    async with client.timeline("slow") as slow, client.timeline("follower") as other:
         texts = [f"{n}".ljust(32 * KIB, "x") for n in range(400)]
         for text in texts:
             cluster.write(Post("ann", (text,)))
@@ -289,8 +290,8 @@ async def test_a_client_that_does_not_read_blocks_only_its_own_stream(cluster: C
         await until(lambda: sum(master.shared_timelines for master in cluster.masters) == 1)
         cluster.write(Post("ann", ("last",)))
         assert await other.read(1) == ["last"]
-        sent = sum(master.sent for master in cluster.masters)
-        assert sent < 2 * len(texts), "some windows are on the way to the slow one, not all"
+        sent = sum(master.sent["slow"] for master in cluster.masters)
+        assert sent < len(texts), "some windows are on the way to the slow one, not all"
         assert await slow.read(len(texts)) == texts
     opened = sum(master.timelines for master in cluster.masters)
     assert opened > 2, "the slow one's was closed meanwhile, and went on from its cursor"
