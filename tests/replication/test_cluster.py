@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -260,8 +261,9 @@ async def test_a_leader_whose_disk_stalls_hands_over_and_comes_back(tmp_path: Pa
         with disk.frozen():
             pending = asyncio.ensure_future(leader.write(5, 2, Login("bob")))
             await until(lambda: cluster.leader is not leader and cluster.leader is not None, "another one leads")
-            with pytest.raises(NotServing, match=r"has not returned$"):
+            with pytest.raises(NotServing, match=re.escape(str(tmp_path / "h1"))):  # it may count as slow at first
                 await pending
+            await until(lambda: leader.replica.problem.endswith("has not returned"), "the member reports the stall")
             other = cluster.leader
             assert (await other.write(5, 2, Login("bob"))).outcome in (Outcome.DONE, Outcome.WELCOME_BACK)
             with pytest.raises(NotServing):
