@@ -160,6 +160,7 @@ def test_a_leader_that_is_cut_off_is_one_of_two_and_only_the_other_commits(page:
     assert term_of(page, successor) > term_of(page, leader) == term
     see_replay(page, leader, term)
     page.see(ROWS, f"{leader} notices that it has no quorum, and steps down")
+    page.wait_for("replay.failover.steps.some(step => step.what === 'durable')")  # steps become known one by one
     steps = page.value("replay.failover.steps")
     kinds = [step["what"] for step in steps]
     if kinds.index("durable") < kinds.index("stepped_down"):  # on a busy machine, the election can take longer
