@@ -76,6 +76,7 @@ class Masters:
         self._homes_state = Homes.AWAITED
         self._why_closed = ""
         self._changed = asyncio.Event()
+        self._dialed = asyncio.Event()  # unlike `_changed`, it does not wake a whole crowd in a failover
         self._queues = WeakValueDictionary[tuple[Work, frozenset[str]], OrderedDict[asyncio.Event, None]]()
         self._choice = Choice()
         self._mover = spreading.Mover(self._choice, self.connected, self._homes)
@@ -209,7 +210,8 @@ class Masters:
     async def until_linked(self, address: str) -> None:
         """Return once the client has a link to this master."""
         while address not in self._links:
-            await self.changed(None)
+            self._dialed.clear()
+            await self._dialed.wait()
 
     def _best(self, work: Work, only: Collection[str] = ()) -> Link | None:
         """Return the first link that takes this work. Links that have failed it come last, and take turns."""
@@ -380,6 +382,7 @@ class Masters:
         """Open a link, unless there is one or the last one has just failed."""
         if self._phase is not Phase.CLOSED and address not in self._links and address not in self._paused:
             self._links[address] = Link(address, self._to_master(address), self._tasks, self)
+            self._dialed.set()
 
     def on_probe_answered(self) -> None:
         for link in self._in_state(State.FAILING):

@@ -39,6 +39,8 @@ class Mover:
         """Move timelines, without end. If a home refuses them, they return, and the pauses grow."""
         while True:
             await self._woken.wait()
+            # A failover wakes all clients of a crowd, and their searches would delay it.
+            await asyncio.sleep(pace.failover_seconds(self._choice.route.crowd_seconds))
             self._woken.clear()
             backoff = Backoff(timing.MOVE_PAUSES_SECONDS)
             while self._misplaced():
