@@ -291,7 +291,7 @@ async def test_a_client_that_does_not_read_blocks_only_its_own_stream(cluster: C
         cluster.write(Post("ann", ("last",)))
         assert await other.read(1) == ["last"]
         sent = sum(master.sent["slow"] for master in cluster.masters)
-        assert sent < len(texts), "some windows are on the way to the slow one, not all"
+        assert 0 < sent < len(texts), "some windows are on the way to the slow one, not all"
         assert await slow.read(len(texts)) == texts
     opened = sum(master.timelines for master in cluster.masters)
     assert opened > 2, "the slow one's was closed meanwhile, and went on from its cursor"

@@ -266,7 +266,7 @@ async def test_a_leader_whose_disk_stalls_hands_over_and_comes_back(tmp_path: Pa
             await until(lambda: leader.replica.problem.endswith("has not returned"), "the member reports the stall")
             other = cluster.leader
             assert (await other.write(5, 2, Login("bob"))).outcome in (Outcome.DONE, Outcome.WELCOME_BACK)
-            with pytest.raises(NotServing):
+            with pytest.raises(NotServing, match=r"has not returned$"):
                 await leader.write(6, 1, Login("cid"))
         await cluster.settled()
         await cluster.equal()
