@@ -257,6 +257,7 @@ class Run:
         return posts
 
     async def check_course_client_of_a_master(self, name: str) -> None:
+        await self.learn_retention()  # any post can make older ones expire
         subscriber = CourseSubscriber(self.model, name)
         await subscriber.open(self.service.masters[self.random.choice(self.healthy)])
         self.stack.push_async_callback(subscriber.close)
