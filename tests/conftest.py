@@ -11,6 +11,7 @@ import hypothesis
 import pytest
 
 pytest_plugins = ("tests.grpc_shutdown", "tests.progress", "tests.tiers")
+pytest.register_assert_rewrite("tests.lab.service")  # its failures then show which posts differ
 
 
 # Tests run in the environment of a user's program. Our commands silence gRPC when they are imported, and tests import

@@ -309,6 +309,20 @@ async def test_a_write_past_its_deadline_does_not_delay_the_others(cluster: Clus
     assert [type(a.exception()) for a in answers[:2]] == [Indefinite] * 2
 
 
+async def test_callbacks_of_answers_have_run_after_a_drain(session: Session) -> None:
+    answer, counted = session.submit(Post("ada", ("x",))), []
+
+    async def drain_at_the_answer() -> None:
+        await answer
+        await session.drain()
+        assert counted == [answer]
+
+    draining = asyncio.create_task(drain_at_the_answer())
+    await asyncio.sleep(0)  # the task now waits, so it wakes before the callback
+    answer.add_done_callback(counted.append)
+    await draining
+
+
 @pytest.mark.seconds
 async def test_post_all_reports_its_progress_on_failure(cluster: Cluster, client: Client) -> None:
     session = client.session(window=4)

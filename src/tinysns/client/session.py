@@ -259,6 +259,7 @@ class Session:
         while self._outbox.awaited:
             self._window_changed.clear()
             await self._window_changed.wait()
+        await asyncio.sleep(0)  # the callbacks of the last answers run first: callers count answers there
 
     async def close(self) -> None:
         """Close the session. Unanswered writes fail; await `drain` first to prevent that."""
