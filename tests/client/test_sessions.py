@@ -309,6 +309,18 @@ async def test_a_write_past_its_deadline_does_not_delay_the_others(cluster: Clus
     assert [type(a.exception()) for a in answers[:2]] == [Indefinite] * 2
 
 
+@pytest.mark.parametrize("window", [1, 4])
+async def test_drain_covers_calls_that_wait_for_room(client: Client, window: int) -> None:
+    session = client.session(window=window)
+    await session.login("ada")
+    posts = [asyncio.create_task(session.post("ada", str(number))) for number in range(5 * window)]
+    await asyncio.sleep(0)  # all calls have begun
+    await session.drain()
+    await session.close()
+    positions = await asyncio.gather(*posts)
+    assert positions == sorted(set(positions))
+
+
 async def test_callbacks_of_answers_have_run_after_a_drain(session: Session) -> None:
     answer, counted = session.submit(Post("ada", ("x",))), []
 

@@ -253,9 +253,10 @@ class Session:
         return item.future
 
     async def drain(self) -> None:
-        """Wait until all submitted writes are answered or have failed, at the latest at their deadlines."""
-        async with self._turn:  # earlier calls may not have submitted their writes yet
-            pass
+        """Wait until all earlier writes are answered or have failed, at the latest at their deadlines."""
+        for lock in (self._turn, self._queue):  # earlier calls may wait there, and submit their writes later
+            async with lock:
+                pass
         while self._outbox.awaited:
             self._window_changed.clear()
             await self._window_changed.wait()
