@@ -253,7 +253,10 @@ class Session:
         return item.future
 
     async def drain(self) -> None:
-        """Wait until all earlier writes are answered or have failed, at the latest at their deadlines."""
+        """Wait until all writes are answered or have failed, at the latest at their deadlines.
+
+        Writes that other tasks add in the meantime extend the wait.
+        """
         for lock in (self._turn, self._queue):  # earlier calls may wait there, and submit their writes later
             async with lock:
                 pass
