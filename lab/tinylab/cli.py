@@ -7,12 +7,13 @@ import os
 import sys
 
 from . import commands, preflight
+from .image import SUITES
 from .lock import exclusive
 from .process import LabError
 from .settings import DEFAULT_HOSTS, ENVIRONMENT, MAX_HOSTS, Lab, from_environment
 
 DESCRIPTION = """\
-Run up to twelve systemd hosts on this machine, each with its own sshd, addresses and data disk.
+Run up to twelve Debian hosts on this machine, each with its own systemd, sshd, addresses and data disk.
 Their networks are in a separate namespace. Use `exec` or `ssh` to reach them.
 Needs root."""
 
@@ -78,7 +79,7 @@ def _words(words: list[str]) -> list[str]:
 def _suites(text: str) -> list[str]:
     suites = text.split(",")
     if not all(suite.isalpha() for suite in suites):
-        raise argparse.ArgumentTypeError(f"{text!r} must be code names of Debian or Ubuntu, such as bookworm,trixie")
+        raise argparse.ArgumentTypeError(f"{text!r} must be code names of Debian, such as bookworm,trixie")
     return suites
 
 
@@ -109,7 +110,8 @@ def _parser() -> argparse.ArgumentParser:
         type=_suites,
         default=[],
         metavar="SUITE,...",
-        help="give new hosts these releases in turn, such as bookworm,trixie (default: this machine's release)",
+        help="give new hosts these releases of Debian in turn, such as bookworm,trixie (default: that of LAB_APT,"
+        f" else this machine's if it is {' or '.join(SUITES.values())}, else {SUITES[min(SUITES)]})",
     )
     verb("down", "stop and remove the hosts and their data; the built root file system stays")
     verb("status", "print one line per host; exit code 3 unless all of them answer")

@@ -12,7 +12,7 @@ from itertools import cycle
 from pathlib import Path
 
 from . import disks, image, machine, network, preflight, provision, ssh
-from .process import LabError, wait_until
+from .process import LabError, standard_umask, wait_until
 from .settings import MAX_HOSTS, Host, Lab
 
 ANSWER_SECONDS = 300.0  # a host boots in three, but this machine may be busy
@@ -23,7 +23,7 @@ EXIT_CANNOT_RUN_HERE = 3
 def check(lab: Lab) -> int:
     """Print whether this machine can run the lab once it has the packages. Return the exit code: 3 if it cannot."""
     try:
-        preflight.check_system(lab)
+        preflight.check_system()
         preflight.check_root()
         preflight.check_kernel(lab)
     except (LabError, OSError) as error:  # OSError: a basic program is missing, or the disk is read-only
@@ -33,10 +33,11 @@ def check(lab: Lab) -> int:
     return 0
 
 
+@standard_umask()
 def up(lab: Lab, host_count: int, suites: Sequence[str] = ()) -> None:
     """Start the first `host_count` hosts and wait until they answer. Shut the others down.
 
-    Running hosts and all data are kept. `suites`: releases of Debian or Ubuntu for the hosts, in turn. By default, new
+    Running hosts and all data are kept. `suites`: releases of Debian for the hosts, in turn. By default, new
     hosts get the default suite (image.py).
     """
     started = time.monotonic()
@@ -133,6 +134,7 @@ def power_cut(lab: Lab, names: Sequence[str]) -> None:
         print(f"lab: {host.name} has no power after {time.monotonic() - started:.1f} s")
 
 
+@standard_umask()
 def boot(lab: Lab, names: Sequence[str]) -> None:
     """Boot hosts that are off. They keep their disks."""
     hosts = [_require(lab, name) for name in dict.fromkeys(names)]
@@ -144,6 +146,7 @@ def boot(lab: Lab, names: Sequence[str]) -> None:
         print(f"lab: {host.name} answers after {time.monotonic() - started:.1f} s")
 
 
+@standard_umask()
 def build(lab: Lab, suites: Sequence[str]) -> None:
     """Build the missing root file systems of these suites, for other labs to borrow. No host starts."""
     _prepare(lab)

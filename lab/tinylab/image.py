@@ -1,9 +1,11 @@
-"""Builds the root file systems that hosts share, one for each suite (a release of Debian or Ubuntu)."""
+"""Builds the root file systems that hosts share, one for each suite (a release of Debian)."""
 
 from __future__ import annotations
 
 import hashlib
 import os
+import platform
+import re
 import shutil
 import subprocess
 import time
@@ -12,6 +14,8 @@ from pathlib import Path
 from .process import LabError, run
 from .settings import Lab
 
+SUITES = {12: "bookworm", 13: "trixie"}  # the supported releases of Debian
+KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
 CUSTOMISE = Path(__file__).resolve().parent / "rootfs.sh"
 PACKAGES = (
     # the host itself
@@ -40,25 +44,33 @@ SHOWN_LINES_ON_FAILURE = 40
 
 
 def recipe() -> str:
-    """Return a hash that changes when the root file system must be built again."""
-    text = " ".join(PACKAGES) + CUSTOMISE.read_text() + Path("/etc/os-release").read_text()
-    return hashlib.sha256(text.encode()).hexdigest()
+    """Return a hash that changes when the root file systems must be built again."""
+    return hashlib.sha256((" ".join(PACKAGES) + CUSTOMISE.read_text()).encode()).hexdigest()
 
 
 def default_suite(lab: Lab) -> str:
-    """Return the default suite of hosts: the first one of LAB_APT, else that of this machine."""
-    return _suite_of(lab.apt_lines[0]) if lab.apt_lines else own_release()["VERSION_CODENAME"]
+    """Return the default suite of hosts: the first one of LAB_APT, else that of this machine, if it is in SUITES.
+
+    Other machines get the oldest one, because their keyring may be older than the newer releases.
+    """
+    if lab.apt_lines:
+        return _suite_of(lab.apt_lines[0])
+    own = _own_suite()
+    return own if own in SUITES.values() else SUITES[min(SUITES)]
 
 
 def base_of(lab: Lab, suite: str) -> Path:
-    """Return the folder for the root file system of this suite, even if it is not built yet."""
-    return lab.base if suite == default_suite(lab) else lab.base.with_name(f"{lab.base.name}-{suite}")
+    """Return the folder for the root file system of this suite, even if it is not built yet.
+
+    `lab.base` gets the default suite. It keeps that suite if the default changes, because hosts may use it.
+    """
+    is_first = suite == (_built_suite(lab.base) or default_suite(lab))
+    return lab.base if is_first else lab.base.with_name(f"{lab.base.name}-{suite}")
 
 
 def is_built(base: Path) -> bool:
     """Check whether the root file system in that folder is complete, and has the current recipe."""
-    mark = _mark(base)
-    return mark.exists() and mark.read_text() == recipe()
+    return bool(_built_suite(base))
 
 
 def build(lab: Lab, suite: str) -> None:
@@ -74,7 +86,7 @@ def build(lab: Lab, suite: str) -> None:
     started = time.monotonic()
     new = base.with_name(f"{base.name}.{os.getpid()}")
     _mmdebstrap(suite, lines, new)
-    _mark(new).write_text(recipe())
+    _mark(new).write_text(f"{recipe()} {suite}")
     new.rename(base)  # only a complete one has this name
     print(f"lab: root file system built in {time.monotonic() - started:.0f} s", flush=True)
 
@@ -83,12 +95,22 @@ def _mark(folder: Path) -> Path:
     return folder / ".lab-recipe"
 
 
+def _built_suite(base: Path) -> str:
+    """Return the suite of the root file system in that folder; "" if it is missing or outdated."""
+    mark = _mark(base)
+    its_recipe, _, suite = mark.read_text().partition(" ") if mark.exists() else ("", "", "")
+    return suite if its_recipe == recipe() else ""
+
+
 def _mmdebstrap(suite: str, lines: list[str], folder: Path) -> None:
+    """Build from the apt sources in `lines`. Without any, mmdebstrap uses its default mirror."""
     apt = ['APT::Install-Recommends "false"', 'Acquire::Languages "none"', *_own_apt_options()]
     # Its own namespaces end with this process, and with them all that it has mounted or started.
     command = ["setpriv", "--pdeathsig", "KILL"]
     command += ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     command += ["mmdebstrap", "--mode=root", "--variant=apt", f"--include={','.join(PACKAGES)}"]
+    # mmdebstrap trusts the keys of this machine's apt. It adds Debian's only for its default mirror, and only with gpg.
+    command += [f"--keyring={KEYRING}"]
     command += ["--dpkgopt=force-unsafe-io"]
     command += [f"--dpkgopt=path-exclude=/usr/share/{unused}/*" for unused in ("man", "doc", "locale")]
     command += [f"--aptopt={option}" for option in apt]
@@ -117,41 +139,33 @@ def _mmdebstrap(suite: str, lines: list[str], folder: Path) -> None:
 
 
 def _suite_of(line: str) -> str:
-    words = [word for word in line.split() if not word.startswith(("deb", "[", "http", "signed-by"))]
-    if not words:
-        raise LabError(f'LAB_APT={line!r} is not of the form "deb URL SUITE main"')
-    return words[0]
+    if found := re.match(r"\s*deb\S*\s+(?:\[.*?\]\s+)?[^\s\[]+:\S+\s+(\S+)", line):
+        return found[1]
+    raise LabError(f'LAB_APT={line!r} is not of the form "deb URL SUITE main"')
 
 
-def own_release() -> dict[str, str]:
-    """Return the fields of this machine's /etc/os-release."""
-    lines = Path("/etc/os-release").read_text().splitlines()
-    found = {name: value.strip('"') for name, _, value in (line.partition("=") for line in lines)}
-    return {"ID": "", "VERSION_CODENAME": ""} | found
+def _own_suite() -> str:
+    """Return the code name of this machine's release; "" unless it is Debian."""
+    release = platform.freedesktop_os_release()
+    return release.get("VERSION_CODENAME", "") if release["ID"] == "debian" else ""
 
 
 def _own_sources(suite: str) -> list[str]:
-    """Return the apt sources of this machine (main and universe), for another suite."""
-    release = own_release()
-    own, distribution = release["VERSION_CODENAME"], release["ID"]
-    keyring = Path(f"/usr/share/keyrings/{distribution}-archive-keyring.gpg")
-    option = f"[signed-by={keyring}] " if keyring.exists() else ""
+    """Return this machine's sources of Debian itself, for the given suite. Return none unless they suffice.
+
+    apt knows the origin of a source only after `apt-get update`.
+    """
+    if not (own := _own_suite()):
+        return []
     suites = {f"{own}{part}": f"{suite}{part}" for part in ("", "-updates", "-security")}
-    columns = "$(SITE) $(RELEASE) $(COMPONENT)"
-    targets = run("apt-get", "indextargets", "--format", columns, "Created-By: Packages").stdout
-    lines = sorted(
-        {
-            f"deb {option}{site} {suites[of_suite]} {component}"
-            for site, of_suite, component in (line.split() for line in targets.splitlines())
-            if of_suite in suites and component in ("main", "universe")
-        }
-    )
-    if not any(line.endswith(f" {suite} main") for line in lines):
-        raise LabError(
-            f"apt has no source for {distribution or 'this system'} {own or '(no code name)'};"
-            ' name one with LAB_APT="deb URL SUITE main"'
-        )
-    return lines
+    of_debian = ("Created-By: Packages", "Origin: Debian", "Component: main")
+    targets = run("apt-get", "indextargets", "--format", "$(CODENAME) $(SITE)", *of_debian, check=False).stdout
+    lines = {
+        f"deb {site} {suites[its_suite]} main"
+        for its_suite, _, site in (line.partition(" ") for line in targets.splitlines())
+        if its_suite in suites and not site.startswith("cdrom:")
+    }
+    return sorted(lines) if any(line.endswith(f" {suite} main") for line in lines) else []
 
 
 def _own_apt_options() -> list[str]:

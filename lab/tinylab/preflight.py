@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import sys
 import tempfile
 from pathlib import Path
 
 from . import cgroups, image
-from .process import LabError, succeeds
+from .process import LabError, run, succeeds
 from .settings import Lab
 
-TOOLS = {  # command: Debian and Ubuntu package
+TOOLS = {  # command: its package
     "systemd-nspawn": "systemd-container",
     "mmdebstrap": "mmdebstrap",
     "ip": "iproute2",
@@ -28,7 +29,9 @@ TOOLS = {  # command: Debian and Ubuntu package
     "gcc": "gcc libc6-dev",
     "/usr/bin/python3": "python3",
 }
-OLDEST_RELEASES = {"debian": 12, "ubuntu": 23}  # their Python is 3.11, which the service needs
+# Debian 12 has this version. Older systems also have an mmdebstrap and a keyring from before that release.
+OLDEST_SYSTEMD = 252
+SUITABLE_SYSTEMS = "use Debian 12, Ubuntu 24.04, or a later release"
 BRIDGE = """ip link add bridge0 type bridge && ip link add veth0 type veth peer name veth1 &&
   ip link set veth0 master bridge0"""
 OVERLAY = """cd "$1" && mkdir lower upper work merged &&
@@ -41,24 +44,28 @@ def check_root() -> None:
         raise LabError("root is needed, for namespaces and mounts; run it with sudo")
 
 
-def check_system(lab: Lab) -> None:
-    """Raise LabError unless this system has the lab's packages, and its release suits the hosts."""
+def check_system() -> None:
+    """Raise LabError unless this system can install the lab's packages, in versions that are new enough."""
     if not shutil.which("apt-get"):
-        raise LabError("it needs apt-get, to build its hosts; use Debian 12 or 13")
-    if lab.apt_lines:  # the hosts get the release of these sources
-        return
-    release = image.own_release()
-    name, version = release["ID"], release.get("VERSION_ID", "")  # Debian's testing has no number
-    if name not in OLDEST_RELEASES or (version and int(version.partition(".")[0]) < OLDEST_RELEASES[name]):
-        raise LabError(f"it cannot build hosts with Python 3.11 from {name} {version}; use Debian 12 or 13")
+        raise LabError(f"it needs apt-get, to build its hosts; {SUITABLE_SYSTEMS}")
+    # apt itself needs this library. It has the version of systemd-nspawn, and is known without package lists.
+    version = run("dpkg-query", "--show", "--showformat=${Version} ", "libsystemd0", check=False).stdout
+    found = re.match(r"(?:\d+:)?(\d+)", version)
+    if not found or int(found[1]) < OLDEST_SYSTEMD:
+        own = found[1] if found else "none"
+        raise LabError(f"it needs systemd-nspawn {OLDEST_SYSTEMD}, and this system has {own}; {SUITABLE_SYSTEMS}")
 
 
 def check_tools() -> None:
     """Raise LabError if programs are missing, with the command that installs them."""
     if sys.platform != "linux":
         raise LabError("the lab needs Linux: its hosts are Linux containers")
-    if missing := sorted({package for tool, package in TOOLS.items() if not shutil.which(tool)}):
-        raise LabError(f"packages are missing; run: apt-get install -y --no-install-recommends {' '.join(missing)}")
+    missing = {package for tool, package in TOOLS.items() if not shutil.which(tool)}
+    if not image.KEYRING.exists():
+        missing.add("debian-archive-keyring")
+    if missing:
+        names = " ".join(sorted(missing))
+        raise LabError(f"packages are missing; run: apt-get install -y --no-install-recommends {names}")
 
 
 def check_kernel(lab: Lab) -> None:

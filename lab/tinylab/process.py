@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 POLL_SECONDS = 0.02
@@ -13,6 +15,16 @@ EXEC_SECONDS = 5.0  # the longest wait for an exec, which takes microseconds unl
 
 class LabError(Exception):
     """An error that the user can fix. Its text is a sentence that says what to do."""
+
+
+@contextmanager
+def standard_umask() -> Iterator[None]:
+    """Create files that all users can read, whatever the caller's umask. Many of them become files of the hosts."""
+    before = os.umask(0o022)
+    try:
+        yield
+    finally:
+        os.umask(before)
 
 
 def run(*command: str | Path, check: bool = True) -> subprocess.CompletedProcess[str]:

@@ -21,7 +21,8 @@ ENVIRONMENT = """environment:
                 those of other suites are beside it, as $LAB_BASE-trixie
   LAB_SUBNETS   management and service network (10.66.0.0/24,10.67.0.0/24)
   LAB_DATA_MB   size of each host's data disk in MB (2048; the files are sparse)
-  LAB_APT       package sources instead of this machine's own: "deb URL SUITE main", one a line"""
+  LAB_APT       sources of Debian's packages: "deb URL SUITE main", one a line
+                (on Debian, this machine's own; else the default mirror of mmdebstrap)"""
 
 
 @dataclass(frozen=True)

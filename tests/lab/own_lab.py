@@ -22,9 +22,8 @@ from tests.ansible.playbook import REPOSITORY, play
 
 _COMMAND_SECONDS = 600.0
 _USUAL = settings.from_environment({"LAB_APT": os.environ.get("LAB_APT", "")})
-_IS_DEBIAN = "ID=debian" in Path("/etc/os-release").read_text().splitlines()
 # Hosts need not be alike. One with another Python is enough, because it must compile each release.
-SUITES = ("bookworm", "trixie", "bookworm", "bookworm") if _IS_DEBIAN else (image.default_suite(_USUAL),)
+SUITES = ("bookworm", "trixie", "bookworm", "bookworm")
 _CLAIMS = Path("/run/tinysns-lab-tests")  # a file for each lab, which its test process locks
 _SAVED_FOLDERS = ("hosts", "pki")
 

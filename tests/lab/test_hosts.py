@@ -117,6 +117,15 @@ class TestUpAndDown:
         assert on_host("h1", "sudo id -un; mountpoint -q /srv/data && echo mounted") == "root\nmounted"
         assert on_host("h1", "ls -d /var/log/journal") == "/var/log/journal"
 
+    def test_the_umask_reaches_only_the_users_own_command(self) -> None:
+        lab("down")
+        strict = partial(subprocess.check_output, env=ENVIRONMENT, stdin=subprocess.DEVNULL, text=True, umask=0o077)
+        strict((REPOSITORY / "lab/hosts", "up", "--hosts", "1"))
+        on_host("h1", "cat /etc/hosts /var/lib/lab-clock /usr/local/lib/lab-clock.so >/dev/null")
+        assert on_host("h1", "stat -c %a / /etc/systemd/system/tinysns-.service.d") == "755\n755"
+        assert {(STATE / name).stat().st_mode & 0o777 for name in ("ssh_config", "known_hosts", "dial.py")} == {0o644}
+        assert strict((REPOSITORY / "lab/hosts", "exec", "sh", "-c", "umask")) == "0077\n"
+
     def test_only_logins_by_name_share_a_connection(self, two_hosts: None) -> None:
         def is_shared(host: str) -> bool:
             command = ("ssh", "-G", "-F", STATE / "ssh_config", host)

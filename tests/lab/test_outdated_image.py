@@ -21,7 +21,7 @@ def old_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 
     def build(lab: Lab, suite: str) -> None:
         assert not (tmp_path / "hosts/h1/upper").exists(), "a host still uses the root file system"
-        (lab.base / ".lab-recipe").write_text(image.recipe())
+        (lab.base / ".lab-recipe").write_text(f"{image.recipe()} {suite}")
 
     monkeypatch.setattr(image, "build", build)
     return from_environment({"LAB_PREFIX": "labt-old", "LAB_STATE": str(tmp_path)})

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from tinylab import cli, image
+from tinylab import cli, preflight
 
 ROOT = Path(__file__).parents[2]
 LOCAL = "Ansible and SSH were not used"
@@ -40,19 +40,22 @@ def test_a_lab_that_fails_is_an_error(tmp_path: Path, check_status: int) -> None
 
 
 @pytest.mark.parametrize(
-    ("user", "system", "version", "reason"),
+    ("user", "systemd", "status", "reason"),
     [
-        (1000, "debian", "12", "root"),
-        (0, "fedora", "43", "apt-get"),
-        (0, "ubuntu", "22.04", "ubuntu 22.04"),
-        (0, "debian", "11", "debian 11"),
+        pytest.param(1000, "252.39-1~deb12u2", 3, "root", id="no root"),
+        pytest.param(0, None, 3, "apt-get", id="Fedora"),
+        pytest.param(0, "", 3, "has none", id="apt without systemd"),
+        pytest.param(0, "247.3-7+deb11u5", 3, "has 247", id="Debian 11"),
+        pytest.param(0, "249.11-0ubuntu3.12", 3, "has 249", id="Ubuntu 22.04"),
+        pytest.param(0, "252.39-1~deb12u2", 0, "can run", id="Debian 12"),
+        pytest.param(0, "255.4-1ubuntu8 255.4-1ubuntu8", 0, "can run", id="Ubuntu 24.04 with two architectures"),
     ],
 )
-def test_the_check_names_its_reason_in_one_line(user, system, version, reason, monkeypatch, capsys) -> None:
-    monkeypatch.delenv("LAB_APT", raising=False)
+def test_the_check_names_its_reason_in_one_line(user, systemd, status, reason, monkeypatch, capsys) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: user)
-    monkeypatch.setattr(shutil, "which", lambda _: system != "fedora")
-    monkeypatch.setattr(image, "own_release", lambda: {"ID": system, "VERSION_ID": version})
-    assert cli.main(["check"]) == 3
+    monkeypatch.setattr(shutil, "which", lambda _: systemd is not None)
+    monkeypatch.setattr(preflight, "run", lambda *words, check: subprocess.CompletedProcess(words, 0, systemd))
+    monkeypatch.setattr(preflight, "check_kernel", lambda _: None)
+    assert cli.main(["check"]) == status
     (line,) = capsys.readouterr().out.splitlines()
     assert reason in line
