@@ -1,5 +1,6 @@
 """The calls that need no session: timelines, lists and pages. Each can safely be repeated."""
 
+import builtins  # in the annotations of Reads, `list` means its method from Python 3.14 on
 import math
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
@@ -82,7 +83,7 @@ class Reads(Pages):
         newest: int = 0,
         only: Sequence[str] = (),
         heartbeat_ms: int = HEARTBEAT_MS,
-    ) -> AsyncGenerator[list[TimelinePost]]:
+    ) -> AsyncGenerator[builtins.list[TimelinePost]]:
         """Yield the posts of `timeline` in batches as they arrive, which is faster.
 
         An empty batch means that there are no more posts at the moment. One comes after each `heartbeat_ms` without
@@ -98,7 +99,7 @@ class Reads(Pages):
 
     async def history(
         self, user: str, after_position: int | None = 0, *, newest: int = 0, only: Sequence[str] = ()
-    ) -> list[TimelinePost]:
+    ) -> builtins.list[TimelinePost]:
         """Return all posts of the timeline up to now.
 
         `newest`: start this many posts before the end.
@@ -109,7 +110,7 @@ class Reads(Pages):
 
     async def history_batches(
         self, user: str, after_position: int | None = 0, *, newest: int = 0, only: Sequence[str] = ()
-    ) -> AsyncGenerator[list[TimelinePost]]:
+    ) -> AsyncGenerator[builtins.list[TimelinePost]]:
         """Yield the posts of `history` in batches as they arrive. No batch is empty."""
         waiting = self._waiting_for(user)
         self._check_connected()
