@@ -1,6 +1,5 @@
 """A cluster of four hosts that are all this machine: what faults do to a host is done here, without sudo."""
 
-import getpass
 import subprocess
 import time
 from dataclasses import replace
@@ -11,6 +10,7 @@ from chaos.cluster import ClusterView
 from chaos.inventory import Inventory, InventoryHost
 from chaos.remotes import RemoteError
 from tinysns.operators.status import KnownMaster, MasterState, RouterState, SlaveState
+from tinysns.runtime.access import user_name
 
 HOSTS = tuple(
     InventoryHost(
@@ -22,7 +22,7 @@ HOSTS = tuple(
         master_port=3011,
         slave_port=3012,
         router_port=3010,
-        service_user=getpass.getuser(),
+        service_user=user_name(),
     )
     for n in (1, 2, 3, 4)
 )

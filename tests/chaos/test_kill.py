@@ -1,7 +1,6 @@
 """Kills hit the right process and nothing else, and count as proved only with a successor."""
 
 import dataclasses
-import getpass
 import itertools
 import re
 import subprocess
@@ -129,7 +128,7 @@ def test_a_process_without_a_successor_was_killed_all_the_same(
 ) -> None:
     monkeypatch.setattr(on_host, "_SUCCESSORS_SECONDS", 0.1)
     _, cgroup = FakeHosts().run("systemctl show").split()
-    on_host.main("SIGKILL", str(sleeper.pid), "tinysns.router", getpass.getuser(), cgroup, "0")
+    on_host.main("SIGKILL", str(sleeper.pid), "tinysns.router", HOSTS[0].service_user, cgroup, "0")
     assert sleeper.wait(60) == -9
     assert capsys.readouterr().out.endswith("no other successor came within 0.1 s\n")
 
@@ -140,7 +139,7 @@ def test_a_process_that_has_no_command_line_yet_is_waited_for(
     read, calls = on_host.command_line, itertools.count()
     monkeypatch.setattr(on_host, "command_line", lambda pid: read(pid) if next(calls) >= 3 else [""])
     _, cgroup = FakeHosts().run("systemctl show").split()
-    on_host.main("SIGKILL", str(sleeper.pid), "tinysns.router", getpass.getuser(), cgroup)
+    on_host.main("SIGKILL", str(sleeper.pid), "tinysns.router", HOSTS[0].service_user, cgroup)
     assert sleeper.wait(60) == -9
 
 
@@ -163,7 +162,7 @@ def test_a_process_that_is_not_the_target_is_not_killed(
 
 def test_a_process_outside_of_the_playground_gets_no_signal(sleeper: "subprocess.Popen[bytes]") -> None:
     with pytest.raises(SystemExit, match="does not have TINYSNS_LOCAL_CLUSTER=/x"):
-        on_host.main("SIGKILL", str(sleeper.pid), "tinysns.router", getpass.getuser(), "TINYSNS_LOCAL_CLUSTER=/x")
+        on_host.main("SIGKILL", str(sleeper.pid), "tinysns.router", HOSTS[0].service_user, "TINYSNS_LOCAL_CLUSTER=/x")
     assert sleeper.poll() is None
 
 
