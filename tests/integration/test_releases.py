@@ -15,7 +15,9 @@ from tinysns.client._links import retrying
 from tinysns.domain import levels
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 from tinysns.operators import members
+from tinysns.rpc.tls import MASTER, opener_for_clients
 from tinysns.storage.layout import database_in_force
+from tinysns.wire.v1 import sns_pb2
 
 pytestmark = pytest.mark.cluster
 
@@ -50,11 +52,24 @@ async def check_that_only_its_token_opens(
             await stranger.user(name, token=token).history()
 
 
+async def check_repetition(service: LocalCluster, master: str, recorded: releases.Command) -> None:
+    metadata = (("authorization", f"Bearer {recorded.token}"),) if recorded.token else ()
+    async with opener_for_clients(service.ca, MASTER)(master) as channel:
+        write = channel.stream_stream("/tinysns.v1.Sns/Write", None, sns_pb2.Answers.FromString)
+        call = write(iter([bytes.fromhex(recorded.command)]), metadata=metadata, timeout=120)
+        (answer,) = [answer async for message in call for answer in message.answers]
+    assert (sns_pb2.Outcome.Name(answer.outcome), answer.position) == (recorded.outcome, recorded.position), master
+
+
 async def check_answers(service: LocalCluster, client: Client, release: str, *deleted_since: TimelinePost) -> None:
     """Compare with the recorded answers. Repeat writes first: the timelines then show if one took effect twice."""
     details, masters = releases.details(release), service.client_masters.values()
+    for command in details.commands:
+        await asyncio.gather(*(check_repetition(service, master, command) for master in masters))
     for post in details.keys:
-        assert await client.user(post.author, token=post.token).post(post.texts, key=post.key) == post.position
+        author = client.user(post.author, token=post.token)
+        for _ in range(2):  # the first write goes alone; from level 5 on, the second one is numbered
+            assert await author.post(post.texts, key=post.key) == post.position
     for name, token in details.sign_ups:
         await client.user(name, token=token).register(token, new=True)  # only a repetition is not refused
     for name, user in releases.users(release).items():

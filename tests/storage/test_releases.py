@@ -23,3 +23,5 @@ def test_a_state_of_an_earlier_release_opens_twice(release: str, host: str, tmp_
         machine.close()
     assert found[0] == found[1]
     assert found[0][0] > 0
+    if unapplied := releases.details(release).unapplied.get(host):
+        assert found[0][0] == unapplied[0], "a cluster with this data must apply the rest of the log"

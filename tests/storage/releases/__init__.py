@@ -11,6 +11,7 @@ Some releases have two clusters. From 0.3.0 on, each has a reader (h4) and delet
     0.4.0           posts that were dropped as new ones arrived
     0.4.0-keys      recorded post keys, a sign-up, a rise of the level, and an expiry that the state of h4 lacks
     0.5.0           level 5: deletions and posts with keys are numbered writes in its log
+    0.5.0-commands  recorded commands with their answers, changed members, and entries that the state of h3 lacks
 
 record.py writes the files of a new release.
 """
@@ -18,7 +19,7 @@ record.py writes the files of a new release.
 import json
 import lzma
 import tarfile
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -26,7 +27,7 @@ import msgspec
 
 from tinysns.client import Listing, TimelinePost
 
-RELEASES = ("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys", "0.5.0")
+RELEASES = ("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys", "0.5.0", "0.5.0-commands")
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
 
@@ -63,6 +64,16 @@ class ResumedTimeline:
 
 
 @dataclass(frozen=True)
+class Command:
+    """A numbered write that a client has sent, and its answer."""
+
+    command: str  # its bytes, in hexadecimal digits
+    token: str
+    outcome: str
+    position: int
+
+
+@dataclass(frozen=True)
 class Details:
     """Answers that only some releases have recorded."""
 
@@ -73,6 +84,8 @@ class Details:
     resumed: tuple[ResumedTimeline, ...] = ()
     level: int | None = None
     limit_posts: int | None = None
+    commands: tuple[Command, ...] = ()
+    unapplied: dict[str, tuple[int, int]] = field(default_factory=dict)  # by host: the end of its state and of its log
 
 
 def readers(release: str) -> int:
