@@ -1,5 +1,5 @@
 # Every target sets up what it needs. `make help` lists the common ones.
-SHELL := /bin/bash
+SHELL := scripts/for_owner /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 VENV := .venv/bin
 export PATH := $(CURDIR)/$(VENV):$(CURDIR)/build/tools/bin:$(PATH)
@@ -17,6 +17,11 @@ list_targets = awk -F':.*\#\# ' '/^\#\#@ / {print substr($$0, 5)} /^[a-z-]+:.*\#
 # Ansible needs a UTF-8 locale that is installed.
 ifneq ($(shell locale charmap 2>&1),UTF-8)
 export LC_ALL := C.UTF-8
+endif
+
+# pip, cargo and Ansible need a home folder. A user of `docker run --user` has none.
+ifeq ($(shell [ -d "$${HOME-}" ] && [ "$$HOME" != / ] || { mkdir -p build/home; echo none; }),none)
+export HOME := $(CURDIR)/build/home
 endif
 
 .DEFAULT_GOAL := help

@@ -18,6 +18,7 @@ from .settings import MAX_HOSTS, Host, Lab
 ANSWER_SECONDS = 300.0  # a host boots in three, but this machine may be busy
 EXIT_NOT_ALL_ANSWER = 3
 EXIT_CANNOT_RUN_HERE = 3
+FOR_OWNER = Path(__file__).resolve().parents[2] / "scripts/for_owner"
 
 
 def check(lab: Lab) -> int:
@@ -119,7 +120,7 @@ def execute(lab: Lab, words: list[str]) -> None:
     if not shutil.which(words[0]):
         raise LabError(f"there is no command {words[0]!r} on this machine")
     sys.stdout.flush()
-    os.execvp("nsenter", ["nsenter", f"--net={lab.switch}", "--", *words])
+    os.execv(FOR_OWNER, [FOR_OWNER, "nsenter", f"--net={lab.switch}", "--", *words])
 
 
 def power_cut(lab: Lab, names: Sequence[str]) -> None:
