@@ -5,6 +5,10 @@
 tools=build/tools
 machine=$(uname -m)
 PATH=$PWD/$tools/bin:$PATH
+oldest_python=${pythons%% *}
+newest_python=${pythons##* }
+python_programs=''  # the newest first
+for version in $pythons; do python_programs="python$version $python_programs"; done
 
 find_python() {  # takes a condition and programs; prints the real path of the first one that has venv and meets it
   local program
@@ -19,23 +23,24 @@ print(os.path.realpath(sys.executable))" 2>/dev/null && return
 }
 # The distribution's Python comes first. It is built with profile-guided optimisation. A Python compiled by pyenv is
 # not, and takes a fifth longer for everything here.
-own_python() { find_python "$1" /usr/bin/python3 python3 python3.{14,13,12,11} "${PYTHON:-python}"; }
-any_python() { own_python 'version >= (3, 8)'; }  # enough for scripts/conda_forge
+# shellcheck disable=SC2086  # a list
+own_python() { find_python "$1" /usr/bin/python3 python3 $python_programs "${PYTHON:-python}"; }
+any_python() { own_python 'version >= (3, 8)'; }  # the least that scripts/conda_forge can work with
 
 provide_python() {  # sets `python`
   if [ -n "${PYTHON:-}" ]; then
-    python=$(find_python 'version >= (3, 11)' "$PYTHON") ||
-      fail "PYTHON=$PYTHON is not a Python 3.11 or newer with venv; name another one, or unset it"
+    python=$(find_python "version >= (${oldest_python/./, })" "$PYTHON") ||
+      fail "PYTHON=$PYTHON is not a Python $oldest_python or newer with venv; name another one, or unset it"
     return
   fi
   if ! any_python >/dev/null; then
-    has apt-get || fail "this machine has no Python with venv; install Python 3.11 to 3.14"
+    has apt-get || fail "this machine has no Python with venv; install Python $oldest_python to $newest_python"
     install_packages ca-certificates python3 python3-venv
   fi
-  # Some locked packages have no wheels for 3.15.
-  local usable='(3, 11) <= version < (3, 15) and load("lzma") and load("sqlite3").sqlite_version_info >= (3, 34)'
+  local usable="(${oldest_python/./, }) <= version[:2] <= (${newest_python/./, })"
+  usable+=' and load("lzma") and load("sqlite3").sqlite_version_info >= (3, 34)'
   if [ -d $tools/python ] || ! python=$(own_python "$usable"); then
-    fetch python "Python 3.11 to 3.14"
+    fetch python "Python $oldest_python to $newest_python"
     # shellcheck disable=SC2034  # venv.sh reads it
     python=$PWD/$tools/python/bin/python3
   fi
@@ -90,6 +95,7 @@ fetch() {  # takes the name of a lock, and a description of the missing tool
   fi
   [ "$(cat "$folder/installed.txt" 2>/dev/null)" != "$(cat "$lock")" ] || return 0
   say "this machine lacks $2: fetching one from conda-forge into $folder (pinned, with hashes)"
+  keep_old "$folder"
   rm -rf "$folder"
   if ! { "$(any_python)" -m venv --clear $fetcher && install_lock $fetcher requirements/fetch.txt &&
     $fetcher/bin/python scripts/conda_forge install "$lock" "$folder"; }; then

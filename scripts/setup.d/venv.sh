@@ -19,10 +19,12 @@ create_venv() {
   if ! venv_works "$1"; then
     provide_python
     say "a virtual environment with $("$python" -V) into $1"
+    keep_old "$1"
     "$python" -m venv --clear "$1"
   fi
   stamps=$1/installed-$(cat requirements/*.txt pyproject.toml | cksum | cut -d' ' -f1)
   [ ! -d "$stamps" ] || return 0
+  keep_old "$1"
   rm -rf "$1"/installed-*
   install_lock "$1" requirements/uv.txt
   mkdir "$stamps"
@@ -37,6 +39,7 @@ install_python_packages() {  # takes a folder, and uv's options for the groups a
   done
   [ ${#missing[@]} -gt 0 ] || return 0
   say "Python packages into $venv (pinned, with hashes)"
+  keep_old "$venv"
   index=${PIP_INDEX_URL:-$("$venv/bin/python" -m pip config get global.index-url 2>/dev/null || true)}
   [ -z "$index" ] || export UV_DEFAULT_INDEX=${UV_DEFAULT_INDEX:-$index}  # uv does not read the settings of pip
   "${uv[@]}" --compile-bytecode --require-hashes --constraints requirements/all.txt -r pyproject.toml "${missing[@]}"

@@ -12,7 +12,8 @@ import pytest
 ROOT = Path(__file__).parents[2]
 SOURCES = ("scripts", "requirements", "src/tinysns", "chaos")
 FILES = ("Makefile", "pyproject.toml", "setup.py", "README.md", "LICENSE")
-POSIX_TOOLS = ("cat", "cksum", "cut", "dirname", "grep", "id", "locale", "mkdir", "rm", "tee", "touch")
+POSIX_TOOLS = ("cat", "cksum", "cp", "cut", "dirname", "find", "grep", "id", "locale", "mkdir", "mv", "rm", "tee")
+POSIX_TOOLS += ("touch",)
 WITHOUT_LONG_OPTIONS = 'case " $*" in *" --"[a-z]*) echo "$0: illegal option" >&2; exit 64 ;; esac'
 BASH_4 = r"\$\{\w+(@\w|,|\^|\[-)|\b(mapfile|readarray|coproc|globstar)\b|(declare|local) -[Agn]|&>>|\|&|;&|\[ -v "
 
