@@ -20,7 +20,7 @@ def _not_implemented(*_: object) -> None:
 if __name__ == "__main__":
     for name in PORTABLE:
         importlib.import_module(name)
-    asyncio.get_event_loop_policy()
+    asyncio.new_event_loop().close()  # asyncio chooses its kind of loop at the first use
     sys.modules.update(dict.fromkeys(ABSENT + ONLY_ON_LINUX))
     del os.getuid, os.geteuid, os.fchmod, os.fork, os.register_at_fork, signal.SIGHUP, signal.SIGKILL, signal.SIGPIPE
     asyncio.SelectorEventLoop.add_reader = asyncio.SelectorEventLoop.add_signal_handler = _not_implemented

@@ -1,4 +1,4 @@
-"""The installed package works outside a checkout, with the lowest library versions that it allows."""
+"""The installed package works outside a checkout, with the lowest and the newest library versions that it allows."""
 
 import os
 import re
@@ -12,7 +12,10 @@ from pathlib import Path
 
 import pytest
 
+from releases.member import MEMBER
+from tests import pythons
 from tests.play.running import Playground
+from tests.setup.systems import unpack_sources
 
 pytestmark = pytest.mark.downloads
 
@@ -137,6 +140,22 @@ def test_the_printed_commands_kill_the_leader_and_posts_still_arrive(playground:
     assert playground.type(f"{timeline} --limit 2").count(" ann: still here?\n") == 2
 
 
+@pytest.mark.parametrize("version", [pythons.OLDEST, pythons.NEWEST, *pythons.SUPPORTED["pythons_for_pip"]])
+def test_pip_installs_servers_that_work_with_the_newest_libraries(version: str, tmp_path: Path) -> None:
+    sources, programs = tmp_path / "tinysns", tmp_path / "venv/bin"
+    unpack_sources(sources, os.getuid())
+    shutil.copy(MEMBER, sources / "src")  # so pip need not compile it
+    run(pythons.interpreter(version), "-m", "venv", programs.parent)
+    run(programs / "pip", "install", "--quiet", "--no-compile", f"{sources}[chaos,zookeeper]")
+    shutil.rmtree(sources)
+    with Playground("--hosts", "3", python=programs / "python") as playground:
+        settings = str(playground.folder / "h1/client.toml")
+        run(programs / "sns", "post", "ann", "hello", SNS_CONFIG=settings)
+        assert "ann: hello" in run(programs / "sns", "timeline", "bob", "--limit", "1", SNS_CONFIG=settings)
+        one_kill = ("--local", "--windows", "1", "--window-seconds", "3", "--output", tmp_path / "run")
+        assert "Passed" in run(programs / "sns-chaos", "run", *one_kill, SNS_CONFIG=settings)
+
+
 def test_a_command_that_needs_more_than_the_client_names_what_is_missing(client: Path) -> None:
     like_windows = (client / "bin/python", ROOT / "tests/like_windows.py")
     for command, status, missing in (
@@ -171,7 +190,9 @@ import grpc.aio
 def state():
     handlers = [signal.getsignal(number) for number in signal.Signals]
     logs = logging.root.level, [*logging.root.handlers], [*warnings.filters]
-    return {**os.environ}, handlers, logs, asyncio.get_event_loop_policy(), gc.get_threshold(), threading.enumerate()
+    with asyncio.Runner() as runner:
+        loop_class = type(runner.get_loop())
+    return {**os.environ}, handlers, logs, loop_class, gc.get_threshold(), threading.enumerate()
 before = state()
 import tinysns.client
 assert os.environ.pop("GRPC_ENABLE_FORK_SUPPORT") == "0"

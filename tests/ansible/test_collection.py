@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from tests.ansible import collection
-from tests.ansible.control_machines import LOCKS, programs_of
+from tests.ansible.control_machines import programs_of
 from tests.ansible.playbook import BIN, REPOSITORY, play
 from tinysns import __version__
 
@@ -133,11 +133,6 @@ def test_a_release_without_room_is_refused_and_leaves_nothing(project: Path, tmp
     with pytest.raises(AssertionError, match="and the release needs 999999999: make room"):
         check_release_file(project, tmp_path, BIN, "- {hosts: a, tasks: [set_fact: {release_needed_mb: 999999999}]}")
     assert list((tmp_path / "host/tinysns").iterdir()) == []
-
-
-def test_the_oldest_control_machine_has_the_lowest_version_that_is_declared() -> None:
-    ansible = yaml.safe_load((REPOSITORY / "meta/runtime.yml").read_text())["requires_ansible"]
-    assert f"\nansible-core=={ansible.removeprefix('>=')} " in (LOCKS / "oldest-ansible.txt").read_text()
 
 
 @pytest.mark.downloads

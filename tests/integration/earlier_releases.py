@@ -7,8 +7,17 @@ from pathlib import Path
 
 import pytest
 
-COMMITS = {"0.2.0": "c9334e7", "0.3.0": "909b368e", "0.4.0": "58319429"}
-NEIGHBOURS = ("0.3.0", "0.4.0")  # an upgrade from these needs no stop: see OLDEST_NEIGHBOUR in describe_host.py
+from tests import pythons
+
+COMMITS = {"0.2.0": "c9334e7", "0.3.0": "909b368e", "0.4.0": "58319429", "0.5.0": "518d9cc1"}
+# An upgrade from these needs no stop: see OLDEST_NEIGHBOUR in describe_host.py.
+NEIGHBOURS = ("0.3.0", "0.4.0", "0.5.0")
+_FILTER = {"filter": "data"} if hasattr(tarfile, "data_filter") else {}  # from Python 3.11.4 on
+
+
+def python() -> Path:
+    """Return a Python for the earlier releases. Some of them cannot be imported by the newest one."""
+    return pythons.environment(pythons.OLDEST) / "python"
 
 
 def unpack(release: str, folder: Path) -> Path:
@@ -18,5 +27,5 @@ def unpack(release: str, folder: Path) -> Path:
     if archive.returncode:
         pytest.skip(f"this checkout lacks commit {commit}")
     with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(folder)
+        files.extractall(folder, **_FILTER)
     return folder

@@ -3,13 +3,13 @@
 import asyncio
 import json
 import os
-import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from random import Random
 from subprocess import PIPE
 
+from tests.integration import earlier_releases
 from tests.integration.subscribers import SECONDS, Post, plain
 from tests.waiting import until
 from tinysns.client import Client, Indefinite, Timeline
@@ -34,7 +34,7 @@ class EarlierLibrary:
 
 @asynccontextmanager
 async def earlier_library(service: LocalCluster, code: Path) -> AsyncIterator[EarlierLibrary]:
-    command = (sys.executable, "-P", PROGRAM, service.ca, *service.client_routers)
+    command = (earlier_releases.python(), "-P", PROGRAM, service.ca, *service.client_routers)
     environment = os.environ | {"PYTHONPATH": str(code)}
     process = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, env=environment)
     try:

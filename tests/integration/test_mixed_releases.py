@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import sys
 from collections.abc import Callable
 from contextlib import aclosing
 from pathlib import Path
@@ -10,7 +9,7 @@ from subprocess import PIPE
 
 import pytest
 
-from tests.integration.earlier_releases import COMMITS, NEIGHBOURS, unpack
+from tests.integration.earlier_releases import COMMITS, NEIGHBOURS, python, unpack
 from tests.integration.posting_program import LAST
 from tinysns.client import Refusal, User
 from tinysns.local.local_cluster import LocalCluster, until
@@ -29,7 +28,7 @@ async def test_an_earlier_library_works_with_these_servers(
     service = make_service()
     service.start()
     await service.ready()
-    command = (sys.executable, "-P", PROGRAM, service.ca, *service.client_routers)
+    command = (python(), "-P", PROGRAM, service.ca, *service.client_routers)
     environment = os.environ | {"PYTHONPATH": str(library)}
     child = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, env=environment)
     try:
@@ -80,10 +79,10 @@ async def test_this_library_works_with_earlier_servers(
     make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, release: str
 ) -> None:
     servers = unpack(release, tmp_path_factory.mktemp("release"))
-    python = servers / "python"
-    python.write_text(f'#!/bin/sh\nPYTHONPATH={servers} exec {sys.executable} "$@"\n')
-    python.chmod(0o755)
-    service = make_service(python=python)
+    program = servers / "python"
+    program.write_text(f'#!/bin/sh\nPYTHONPATH={servers} exec {python()} "$@"\n')
+    program.chmod(0o755)
+    service = make_service(python=program)
     service.start()
     await service.ready()
     assert {(await service.master_status(name, 60)).release for name in service.names} == {release}

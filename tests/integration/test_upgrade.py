@@ -4,7 +4,6 @@ The earlier release is its Python code from the repository, around the native me
 """
 
 import asyncio
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -12,7 +11,7 @@ from typing import Any
 import pytest
 
 from tests.integration.checks import digests_agree
-from tests.integration.earlier_releases import NEIGHBOURS, unpack
+from tests.integration.earlier_releases import NEIGHBOURS, python, unpack
 from tests.integration.keyed_traffic import KeyedTraffic, earlier_library
 from tests.integration.test_releases import limit_is_stored
 from tinysns import __version__
@@ -25,7 +24,7 @@ from tinysns.operators import members
 pytestmark = [pytest.mark.cluster, pytest.mark.git]
 
 LIMIT = 300
-LEVELS = {"0.3.0": levels.REMOVALS, "0.4.0": levels.ONE_LIMIT}
+LEVELS = {"0.3.0": levels.REMOVALS, "0.4.0": levels.ONE_LIMIT, "0.5.0": levels.ALL_NUMBERED}
 
 
 class Hosts:
@@ -33,10 +32,10 @@ class Hosts:
 
     def __init__(self, make_service: Callable[..., LocalCluster], folder: Path, earlier: str, **options: Any) -> None:
         self._earlier, self.code = earlier, unpack(earlier, folder / "release")
-        python = folder / "python"
-        python.write_text(f'#!/bin/sh\nPYTHONPATH=${{{HOST_VARIABLE}:-{folder}}}/release exec {sys.executable} "$@"\n')
-        python.chmod(0o755)
-        self.service = make_service(python=python, **options)
+        program = folder / "python"
+        program.write_text(f'#!/bin/sh\nPYTHONPATH=${{{HOST_VARIABLE}:-{folder}}}/release exec {python()} "$@"\n')
+        program.chmod(0o755)
+        self.service = make_service(python=program, **options)
         for name in self.service.names:
             (self.service.folder / name / "release").symlink_to(self.code)
         self.service.start()

@@ -33,8 +33,8 @@ class Playground:
     `commands`: what it tells its user to type. `router`, `master`: the addresses that it prints, without TLS.
     """
 
-    def __init__(self, *options: str) -> None:
-        command = as_user(sys.executable, "-m", "tinysns.cli", "play", *options)
+    def __init__(self, *options: str, python: str | Path = sys.executable) -> None:
+        command = as_user(str(python), "-P", "-m", "tinysns.cli", "play", *options)
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         assert self.process.stdout is not None
         self.output = ""
