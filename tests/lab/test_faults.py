@@ -30,6 +30,7 @@ systemctl list-units --plain --no-legend --state=active 'sns-chaos-*'
 od -An /var/lib/lab-clock
 group=$(systemctl show -P ControlGroup {SLAVE})
 cat /sys/fs/cgroup$group/memory.max 2>/dev/null || cat /sys/fs/cgroup/memory$group/memory.limit_in_bytes
+cat /sys/fs/cgroup$group/memory.swap.max /sys/fs/cgroup/memory$group/memory.swappiness 2>/dev/null || true
 """
 ON_H4 = Victim("h4", ProcessIdentity())
 DISK_FAULTS = ("disk-full", "inodes", "disk-stall", "disk-slow", "disks-slow")
