@@ -1,11 +1,14 @@
 """Starts and stops hosts, and cuts their power.
 
-A host is found by the command line of its systemd-nspawn. A pid file could be missing or outdated.
+A host's *supervisor* is the process that lasts until the host is off, also through reboots. It runs supervise.sh, which
+starts systemd-nspawn. Both have the options of systemd-nspawn in their command line, and the lab finds them by these.
+A pid file could be missing or outdated.
 """
 
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import subprocess
 from collections.abc import Sequence
@@ -13,20 +16,38 @@ from contextlib import suppress
 from pathlib import Path
 
 from . import cgroups, disks, network, provision, ssh
-from .process import LabError, command_line, run, succeeds, wait_ended
+from .process import LabError, command_line, run, succeeds, wait_ended, wait_until
 from .settings import Host, Lab
 
+SUPERVISE = Path(__file__).with_name("supervise.sh")
 SHUTDOWN_SECONDS = 20.0
 KILL_SECONDS = 5.0
 STUCK_SECONDS = 60.0  # a busy machine needs long to free a host's memory; after this time, the host is stuck
 
 
 def supervisor(lab: Lab, host: Host) -> int | None:
-    """Return the process id of the host's systemd-nspawn, or of the process that becomes it; None if the host is off.
+    """Return the process id of the host's supervisor, or of the process that becomes it; None if the host is off.
 
     Raises LabError if the host was started with another LAB_STATE, because its disks are elsewhere.
     """
+    parents = _processes(lab, host)
+    return next((pid for pid, parent in parents.items() if parent not in parents), None)
+
+
+def init(lab: Lab, host: Host) -> int | None:
+    """Return the process id, on this machine, of the host's PID 1; None if the host is off, or between two boots."""
+    for pid in _processes(lab, host):
+        with suppress(OSError):  # the process has ended
+            for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
+                if os.readlink(f"/proc/{child}/ns/pid") != os.readlink(f"/proc/{pid}/ns/pid"):
+                    return int(child)
+    return None
+
+
+def _processes(lab: Lab, host: Host) -> dict[int, int]:
+    """Return the ids of the processes that run the host from outside, each with the id of its parent."""
     root = f"--directory={disks.root(lab, host)}".encode()
+    parents = {}
     for process in Path("/proc").iterdir():
         if not process.name.isdigit():
             continue
@@ -36,17 +57,8 @@ def supervisor(lab: Lab, host: Host) -> int | None:
                 continue
             if root not in words:
                 raise LabError(f"{host.name} runs with another LAB_STATE than {lab.state}: set it as it was for `up`")
-            return int(process.name)
-    return None
-
-
-def init(lab: Lab, host: Host) -> int | None:
-    """Return the process id, on this machine, of the host's PID 1; None if the host is off."""
-    pid = supervisor(lab, host)
-    with suppress(OSError):  # the process has ended
-        children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-        return int(children[0]) if children else None
-    return None
+            parents[int(process.name)] = int((process / "stat").read_text().rpartition(") ")[2].split()[1])
+    return parents
 
 
 def console_log(lab: Lab, host: Host) -> Path:
@@ -54,19 +66,19 @@ def console_log(lab: Lab, host: Host) -> Path:
 
 
 def start(lab: Lab, host: Host) -> None:
-    """Boot the host unless it runs. Return once its cables are plugged in, before it answers."""
+    """Boot the host unless it runs. Return once it has its cables, before it answers."""
     if provision.is_ready(lab, host) and init(lab, host) and not _ending(lab, host).exists():
-        network.plug(lab, host)
         return
     stop(lab, host)  # removes what a killed `up` or `down`, or a poweroff of the host, has left
     disks.create(lab, host)
     if not provision.is_ready(lab, host):
         provision.provision(lab, host)
+    shutil.copyfile(SUPERVISE, lab.home(host) / SUPERVISE.name)  # the clone could change while the host runs
     if cgroups.SYSTEMD:
         _run_as_unit(lab, host)
     else:
         _run_detached(lab, host)
-    network.plug(lab, host)
+    network.wait_for_cables(lab, host)
 
 
 def kill_all(lab: Lab, hosts: Sequence[Host]) -> None:
@@ -104,11 +116,7 @@ def stop(lab: Lab, host: Host) -> None:
     ssh.hang_up(lab, host)
     if pid := supervisor(lab, host):
         disks.thaw(lab, host, pid)
-        _kill(init(lab, host))  # ends everything in the host, then its nspawn
-        if not wait_ended(pid, KILL_SECONDS):
-            _kill(pid)
-            if not wait_ended(pid, STUCK_SECONDS):
-                raise LabError(f"{host.name} does not end: its nspawn, process {pid}, is stuck; see `dmesg`")
+        _end_processes(lab, host)
     if cgroups.SYSTEMD:  # frees the unit's name for the next start
         succeeds("systemctl", "stop", lab.machine(host))
     disks.wait_released(lab, host)
@@ -116,6 +124,20 @@ def stop(lab: Lab, host: Host) -> None:
     with suppress(OSError):  # nspawn leaves it behind when it is killed
         os.rmdir(f"/run/systemd/nspawn/propagate/{lab.machine(host)}")
     _ending(lab, host).unlink(missing_ok=True)
+
+
+def _end_processes(lab: Lab, host: Host) -> None:
+    """Kill the host's PID 1, after which all others end. Repeat it, because a host that reboots gets a new one."""
+
+    def is_off_after_killing(*pids: int | None) -> bool:
+        for pid in pids:
+            _kill(pid)
+        return not _processes(lab, host)
+
+    if wait_until(lambda: is_off_after_killing(init(lab, host)), KILL_SECONDS):
+        return
+    if not wait_until(lambda: is_off_after_killing(init(lab, host), *_processes(lab, host)), STUCK_SECONDS):
+        raise LabError(f"{host.name} does not end: process {supervisor(lab, host)} is stuck; see `dmesg`")
 
 
 def _ending(lab: Lab, host: Host) -> Path:
@@ -129,7 +151,7 @@ def _kill(pid: int | None) -> None:
             os.kill(pid, signal.SIGKILL)
 
 
-def _nspawn(lab: Lab, host: Host) -> list[str]:
+def _command(lab: Lab, host: Host) -> list[str]:
     """Return the command that runs the host.
 
     It starts inside the switch, so that the other ends of the host's cables appear there, beside the bridges.
@@ -155,7 +177,9 @@ def _nspawn(lab: Lab, host: Host) -> list[str]:
         "--kill-signal=SIGRTMIN+3",
         *boot,
     ]
-    return ["nsenter", f"--net={lab.switch}", *disks.mounted(lab, host, nspawn)]
+    plugs = " ".join(f"{network.cable(host, net)}:{net.bridge}" for net in lab.networks)
+    supervise = ["sh", str(lab.home(host) / SUPERVISE.name), str(disks.data(lab, host)), plugs]
+    return ["nsenter", f"--net={lab.switch}", *disks.mounted(lab, host, [*supervise, *nspawn])]
 
 
 def _run_as_unit(lab: Lab, host: Host) -> None:
@@ -163,7 +187,7 @@ def _run_as_unit(lab: Lab, host: Host) -> None:
     streams = (f"Standard{stream}=append:{log}" for stream in ("Output", "Error"))
     settings = ("Delegate=yes", "KillMode=mixed", "TasksMax=16384", *streams)
     properties = (f"--property={setting}" for setting in settings)
-    run("systemd-run", "--quiet", "--collect", f"--unit={lab.machine(host)}", *properties, "--", *_nspawn(lab, host))
+    run("systemd-run", "--quiet", "--collect", f"--unit={lab.machine(host)}", *properties, "--", *_command(lab, host))
 
 
 def _run_detached(lab: Lab, host: Host) -> None:
@@ -176,7 +200,7 @@ def _run_detached(lab: Lab, host: Host) -> None:
     with open(console_log(lab, host), "a") as log:
         # The host outlives this process, so it must not inherit open files, above all not the lab's lock.
         subprocess.Popen(
-            _nspawn(lab, host),
+            _command(lab, host),
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=log,

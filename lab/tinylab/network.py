@@ -65,10 +65,10 @@ def cable(host: Host, network: Network) -> str:
     return f"{host.name}-{network.bridge}"
 
 
-def plug(lab: Lab, host: Host) -> None:
-    """Connect the cables of a starting host to the bridges."""
+def wait_for_cables(lab: Lab, host: Host) -> None:
+    """Wait until a starting host has its cables. Its supervisor connects them to the bridges (supervise.sh)."""
     for network in lab.networks:
-        command = ("ip", "-n", lab.prefix, "link", "set", cable(host, network), "master", network.bridge, "up")
+        command = ("ip", "-n", lab.prefix, "link", "show", cable(host, network))
         if not wait_until(partial(succeeds, *command), CABLE_SECONDS):
             raise LabError(f"{host.name} has no network interface; see {lab.home(host)}/console.log")
 

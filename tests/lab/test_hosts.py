@@ -15,12 +15,14 @@ import sys
 import textwrap
 import time
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from tinylab import machine, settings
-from tinylab.process import wait_ended
+from tinylab.process import wait_ended, wait_until
 
 from tests.ansible.playbook import REPOSITORY
 from tests.lab import own_lab
@@ -32,6 +34,7 @@ STATE = Path("/var/lib", PREFIX)
 SILENCE_SECONDS = 1.0
 SUBNETS = "10.76.0.0/24,10.77.0.0/24"
 ENVIRONMENT = own_lab.environment(PREFIX, LAB_STATE=str(STATE), LAB_SUBNETS=SUBNETS, LAB_DATA_MB="64")
+OURS = settings.from_environment(ENVIRONMENT)
 
 hosts, lab = partial(own_lab.hosts, ENVIRONMENT), partial(own_lab.checked, ENVIRONMENT)
 
@@ -142,6 +145,16 @@ class TestUpAndDown:
         lab("up", "--hosts", "1")
         assert on_host("h1", "ls -A /srv/data") == "lost+found"
 
+    def test_down_removes_a_host_whose_supervisor_is_its_nspawn(self, two_hosts: None, tmp_path: Path) -> None:
+        """Release 0.5.0 starts its hosts like this."""
+        lab("power-cut", "h1")
+        (tmp_path / "supervise.sh").write_text('shift 2; exec "$@"')
+        with mock.patch.object(machine, "SUPERVISE", tmp_path / "supervise.sh"):
+            machine.start(OURS, OURS.host("h1"))
+        assert wait_until(lambda: bool(machine.init(OURS, OURS.host("h1"))), 120)
+        lab("down")
+        assert not leftovers()
+
     def test_any_clone_finds_the_running_lab(self, two_hosts: None, tmp_path: Path) -> None:
         shutil.copytree(REPOSITORY / "lab", tmp_path / "lab", ignore=shutil.ignore_patterns("__pycache__"))
         done = hosts("ssh", "h2", "hostname", repository=tmp_path)
@@ -164,6 +177,52 @@ class TestUpAndDown:
             assert on_host("h2", "systemctl is-system-running --wait") == "running"
 
 
+class TestReboot:
+    def reboot(self, host: str) -> int:
+        """Begin a reboot, and return the process id of the PID 1 that ends."""
+        init = machine.init(OURS, OURS.host(host))
+        assert init
+        os.kill(init, signal.SIGINT)  # like Ctrl-Alt-Del; a login would take longer than the reboot
+        return init
+
+    def test_a_host_comes_back_with_both_cables_and_its_data_on_the_disk(self, two_hosts: None) -> None:
+        on_host("h1", "sudo mount -o remount,commit=600 /srv/data")
+        for text in ("first", "second"):
+            init = machine.init(OURS, OURS.host("h1"))
+            hosts("ssh", "h1", f"echo {text} | sudo tee /srv/data/rebooted; sudo reboot")
+            assert wait_ended(init, 120)
+            assert wait_until(lambda: hosts("status").returncode == 0, 120)
+            assert on_host("h1", "systemctl is-system-running --wait") == "running"
+            assert " 0% packet loss" in on_host("h2", "ping -q -c 1 -w 30 h1")
+        lab("power-cut", "h1")
+        lab("boot", "h1")
+        assert on_host("h1", "cat /srv/data/rebooted") == "second"
+
+    def test_a_host_stays_off_after_poweroff(self, two_hosts: None) -> None:
+        supervisor = machine.supervisor(OURS, OURS.host("h1"))
+        hosts("ssh", "h1", "sudo poweroff")
+        assert wait_ended(supervisor, 120)
+        assert hosts("status").stdout.splitlines()[0].endswith(" off")
+        lab("boot", "h1")
+
+    @pytest.mark.parametrize("command", ["power-cut h1", "boot h1", "down"])
+    def test_commands_work_between_two_boots(self, two_hosts: None, command: str) -> None:
+        on_host("h1", "systemctl is-system-running --wait")
+        supervisor = machine.supervisor(OURS, OURS.host("h1"))
+        os.kill(supervisor, signal.SIGSTOP)  # holds the host between its boots
+        assert wait_ended(self.reboot("h1"), 120)
+        assert hosts("status").stdout.splitlines()[0].endswith(" runs, no ssh")
+        with background(*command.split()) as process:
+            time.sleep(0.5)  # any moment is right; at this one, the command has usually missed the host's PID 1
+            with suppress(ProcessLookupError):
+                os.kill(supervisor, signal.SIGCONT)
+            output = process.communicate()[0]
+        assert process.returncode == 0, output
+        assert bool(machine.supervisor(OURS, OURS.host("h1"))) == (command == "boot h1")
+        lab("down")
+        assert not leftovers()
+
+
 class TestPowerCut:
     @pytest.mark.tier("ci")  # test_life.py relies on it
     def test_a_power_cut_keeps_only_synced_data(self, two_hosts: None) -> None:
@@ -184,8 +243,7 @@ class TestPowerCut:
         assert on_host("h1", "cd /srv/data; ls; cat kept grown") == "grown\nkept\nyes\nfirst"
 
     def test_all_disks_of_one_power_cut_stop_before_the_first_host_ends(self, two_hosts: None) -> None:
-        ours = settings.from_environment(ENVIRONMENT)
-        first, second = (machine.init(ours, ours.host(name)) for name in ("h1", "h2"))
+        first, second = (machine.init(OURS, OURS.host(name)) for name in ("h1", "h2"))
         with background("power-cut", "h1", "h2") as cut:
             assert wait_ended(first, 120)
             with pytest.raises(OSError, match=r"Input/output error|No such"):
