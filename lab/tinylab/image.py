@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-import platform
 import re
 import shutil
 import subprocess
@@ -15,6 +14,7 @@ from .process import LabError, run
 from .settings import Lab
 
 SUITES = {12: "bookworm", 13: "trixie"}  # the supported releases of Debian
+OWN_ROOT = Path("/")
 KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
 CUSTOMISE = Path(__file__).resolve().parent / "rootfs.sh"
 PACKAGES = (
@@ -44,8 +44,9 @@ SHOWN_LINES_ON_FAILURE = 40
 
 
 def recipe() -> str:
-    """Return a hash that changes when the root file systems must be built again."""
-    return hashlib.sha256((" ".join(PACKAGES) + CUSTOMISE.read_text()).encode()).hexdigest()
+    """Return a hash that changes when the root file systems must be built again. That deletes all hosts' data."""
+    text = " ".join(PACKAGES) + CUSTOMISE.read_text() + Path("/etc/os-release").read_text()
+    return hashlib.sha256(text.encode()).hexdigest()
 
 
 def default_suite(lab: Lab) -> str:
@@ -55,7 +56,7 @@ def default_suite(lab: Lab) -> str:
     """
     if lab.apt_lines:
         return _suite_of(lab.apt_lines[0])
-    own = _own_suite()
+    own = _debian_suite(OWN_ROOT)
     return own if own in SUITES.values() else SUITES[min(SUITES)]
 
 
@@ -86,7 +87,12 @@ def build(lab: Lab, suite: str) -> None:
     started = time.monotonic()
     new = base.with_name(f"{base.name}.{os.getpid()}")
     _mmdebstrap(suite, lines, new)
-    _mark(new).write_text(f"{recipe()} {suite}")
+    if not _debian_suite(new):
+        shutil.rmtree(new)
+        raise LabError(
+            f"the hosts must be Debian, and {suite} is not; name a release of Debian in --suites and LAB_APT"
+        )
+    _mark(new).write_text(recipe())
     new.rename(base)  # only a complete one has this name
     print(f"lab: root file system built in {time.monotonic() - started:.0f} s", flush=True)
 
@@ -98,8 +104,14 @@ def _mark(folder: Path) -> Path:
 def _built_suite(base: Path) -> str:
     """Return the suite of the root file system in that folder; "" if it is missing or outdated."""
     mark = _mark(base)
-    its_recipe, _, suite = mark.read_text().partition(" ") if mark.exists() else ("", "", "")
-    return suite if its_recipe == recipe() else ""
+    return _debian_suite(base) if mark.exists() and mark.read_text() == recipe() else ""
+
+
+def _debian_suite(root: Path) -> str:
+    """Return the code name of the system in this root folder; "" unless it is Debian."""
+    lines = (root / "etc/os-release").read_text().replace('"', "").splitlines()
+    fields = {name: value for name, _, value in (line.partition("=") for line in lines)}
+    return fields.get("VERSION_CODENAME", "") if fields.get("ID") == "debian" else ""
 
 
 def _mmdebstrap(suite: str, lines: list[str], folder: Path) -> None:
@@ -144,18 +156,12 @@ def _suite_of(line: str) -> str:
     raise LabError(f'LAB_APT={line!r} is not of the form "deb URL SUITE main"')
 
 
-def _own_suite() -> str:
-    """Return the code name of this machine's release; "" unless it is Debian."""
-    release = platform.freedesktop_os_release()
-    return release.get("VERSION_CODENAME", "") if release["ID"] == "debian" else ""
-
-
 def _own_sources(suite: str) -> list[str]:
     """Return this machine's sources of Debian itself, for the given suite. Return none unless they suffice.
 
     apt knows the origin of a source only after `apt-get update`.
     """
-    if not (own := _own_suite()):
+    if not (own := _debian_suite(OWN_ROOT)):
         return []
     suites = {f"{own}{part}": f"{suite}{part}" for part in ("", "-updates", "-security")}
     of_debian = ("Created-By: Packages", "Origin: Debian", "Component: main")

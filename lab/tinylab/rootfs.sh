@@ -3,11 +3,6 @@
 set -eu
 cd "$1"
 
-if ! grep -qx ID=debian etc/os-release; then
-  echo "the lab's hosts must be Debian; name a release of Debian in --suites and LAB_APT" >&2
-  exit 1
-fi
-
 useradd --root "$1" --create-home --shell /bin/bash lab
 chroot . usermod --append --groups systemd-journal lab
 echo 'lab ALL=(ALL) NOPASSWD:ALL' > etc/sudoers.d/lab
@@ -31,7 +26,7 @@ EOF
 # Nothing that needs a console, the internet or a real disk.
 for unit in console-getty.service getty@.service getty.target ssh.socket systemd-timesyncd.service systemd-resolved.service \
   systemd-networkd-wait-online.service apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer \
-  e2scrub_reap.service fstrim.timer; do
+  e2scrub_reap.service fstrim.timer motd-news.timer; do
   ln -sf /dev/null "etc/systemd/system/$unit"
 done
 ln -sf /lib/systemd/system/multi-user.target etc/systemd/system/default.target

@@ -21,7 +21,9 @@ def old_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
 
     def build(lab: Lab, suite: str) -> None:
         assert not (tmp_path / "hosts/h1/upper").exists(), "a host still uses the root file system"
-        (lab.base / ".lab-recipe").write_text(f"{image.recipe()} {suite}")
+        (lab.base / "etc").mkdir()
+        (lab.base / "etc/os-release").write_text(f"ID=debian\nVERSION_CODENAME={suite}\n")
+        (lab.base / ".lab-recipe").write_text(image.recipe())
 
     monkeypatch.setattr(image, "build", build)
     return from_environment({"LAB_PREFIX": "labt-old", "LAB_STATE": str(tmp_path)})

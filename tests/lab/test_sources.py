@@ -5,7 +5,6 @@ apt is the real one, with sources in a temporary folder. A stand-in for mmdebstr
 
 import hashlib
 import os
-import platform
 import shutil
 import subprocess
 from pathlib import Path
@@ -19,7 +18,11 @@ DEBIAN_12 = {"ID": "debian", "VERSION_CODENAME": "bookworm"}
 DEBIAN_13 = {"ID": "debian", "VERSION_CODENAME": "trixie"}
 UBUNTU = {"ID": "ubuntu", "VERSION_CODENAME": "noble"}
 MMDEBSTRAP = """#!/bin/sh
-for word; do case $word in /*) mkdir "$word"; printf '%s\\n' "$@" > "$word/arguments" ;; esac; done
+for word; do case $word in /*) root=$word; break ;; *) suite=$word ;; esac; done
+mkdir -p "$root/etc"
+printf '%s\\n' "$@" > "$root/arguments"
+if [ "$suite" = noble ]; then system=ubuntu; else system=debian; fi
+printf '%s\\n' ID=$system "VERSION_CODENAME=$suite" > "$root/etc/os-release"
 """
 
 
@@ -28,7 +31,11 @@ class Machine:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.release = DEBIAN_12
+        self.install(DEBIAN_12)
+
+    def install(self, release: dict[str, str]) -> None:
+        (self.folder / "etc").mkdir(exist_ok=True)
+        (self.folder / "etc/os-release").write_text("".join(f'{name}="{text}"\n' for name, text in release.items()))
 
     def lab(self, **variables: str) -> Lab:
         return from_environment({"LAB_STATE": str(self.folder / "lab"), **variables})
@@ -71,9 +78,8 @@ class Machine:
 
 @pytest.fixture
 def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
-    machine = Machine(tmp_path)
-    monkeypatch.setattr(platform, "freedesktop_os_release", lambda: machine.release)
-    return machine
+    monkeypatch.setattr(image, "OWN_ROOT", tmp_path)
+    return Machine(tmp_path)
 
 
 @pytest.mark.programs
@@ -118,23 +124,28 @@ class TestSources:
         assert machine.sources_of_hosts() == []
 
     def test_ubuntu_uses_the_default_mirror(self, machine: Machine) -> None:
-        machine.release = UBUNTU
+        machine.install(UBUNTU)
         machine.add_sources(f"{machine.repository('ubuntu', 'Ubuntu', 'noble')} noble main")
         assert machine.sources_of_hosts() == []
 
     @pytest.mark.parametrize("release", [DEBIAN_12, UBUNTU], ids=["Debian", "Ubuntu"])
     def test_lab_apt_wins(self, machine: Machine, release: dict[str, str]) -> None:
-        machine.release = release
+        machine.install(release)
         machine.add_sources(f"{machine.repository('debian', 'Debian')} bookworm main")
         line = "deb http://mirror.example/debian bookworm main"
         assert machine.sources_of_hosts(LAB_APT=line) == [line]
 
-    def test_a_root_file_system_keeps_its_suite_when_the_machine_is_upgraded(self, machine: Machine) -> None:
+    def test_a_root_file_system_keeps_its_suite_when_the_default_changes(self, machine: Machine) -> None:
         lab = machine.lab()
         image.build(lab, "bookworm")
-        machine.release = DEBIAN_13
+        lab = machine.lab(LAB_APT="deb http://mirror.example/debian trixie main")
         assert image.is_built(lab.base)
         assert [image.base_of(lab, suite).name for suite in ("bookworm", "trixie")] == ["base", "base-trixie"]
+
+    def test_a_root_file_system_of_ubuntu_is_refused(self, machine: Machine) -> None:
+        with pytest.raises(LabError, match="must be Debian"):
+            machine.sources_of_hosts("noble")
+        assert list(machine.lab().state.iterdir()) == []
 
 
 @pytest.mark.parametrize(
@@ -152,7 +163,7 @@ class TestSources:
 def test_the_default_suite_is_one_of_debian(
     machine: Machine, release: dict[str, str], lab_apt: str, suite: str
 ) -> None:
-    machine.release = release
+    machine.install(release)
     assert image.default_suite(machine.lab(LAB_APT=lab_apt)) == suite
 
 
@@ -160,13 +171,6 @@ def test_the_default_suite_is_one_of_debian(
 def test_lab_apt_without_a_suite_is_refused(machine: Machine, line: str) -> None:
     with pytest.raises(LabError, match="deb URL SUITE main"):
         image.default_suite(machine.lab(LAB_APT=line))
-
-
-def test_a_root_file_system_of_ubuntu_is_refused(tmp_path: Path) -> None:
-    (tmp_path / "etc").mkdir()
-    (tmp_path / "etc/os-release").write_text("ID=ubuntu\nID_LIKE=debian\n")
-    done = subprocess.run(("sh", image.CUSTOMISE, tmp_path), capture_output=True, text=True, check=False)
-    assert (done.returncode, "must be Debian" in done.stderr) == (1, True)
 
 
 def test_a_missing_keyring_is_answered_with_its_package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
