@@ -9,7 +9,7 @@ is_available() { is_listed "$1" || { apt-get update -qq 2>/dev/null && is_listed
 is_installed() { [[ $(dpkg-query -W -f='${Status}' "$1" 2>/dev/null) == *'ok installed' ]]; }
 
 install_packages() {
-  local package missing=()
+  local package missing=() output
   has apt-get || fail "this target needs Debian ${debians_for_lab/ / or } (apt-get is not here); make play, demo and test do not"
   for package in "$@"; do
     is_installed "$package" || missing+=("$package")
@@ -18,7 +18,8 @@ install_packages() {
   can_install || fail "packages are missing; run: sudo apt-get update && sudo apt-get install -y ${missing[*]}"
   say "installing Debian packages: ${missing[*]}"
   apt-get update -qq
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+  output=$(DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}") ||
+    fail "apt-get has failed; fix its error, and try again:"$'\n'"$(tail -n 30 <<<"$output")"
 }
 
 unpack_package() {  # takes a package whose installation would start a service, and the folder for its programs
