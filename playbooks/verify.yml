@@ -54,9 +54,19 @@
               {{ [verify_found.leader ~ ' leads, and ' ~ verify_found.serving | sort | join(', ') ~ ' serve']
                  + verify_found.problems | map('regex_replace', '^', 'Warning: ') }}
       rescue:
+        - name: Check root access on all hosts
+          tinysns.cluster.check_root: {}
+          loop: "{{ (groups['router'] + groups['masters']) | unique }}"
+          delegate_to: "{{ item }}"
+          register: verify_roots
+          failed_when: false
+          ignore_unreachable: true
+          any_errors_fatal: false
+          when: not verify_missing
+
         - name: Read the journals
           ansible.builtin.command: journalctl --unit=tinysns-* --lines=25 --no-pager --output=short
-          loop: "{{ (groups['router'] + groups['masters']) | unique }}"
+          loop: "{{ verify_roots.results | rejectattr('msg', 'defined') | map(attribute='item') }}"
           delegate_to: "{{ item }}"
           register: verify_journals
           changed_when: false
@@ -67,8 +77,8 @@
 
         - name: Show the journals
           ansible.builtin.debug:
-            msg: "{{ item.stdout_lines | default(['does not answer']) }}"
-          loop: "{{ verify_journals.results }}"
+            msg: "{{ item.stdout_lines | default([item.msg | default('does not answer')]) }}"
+          loop: "{{ verify_journals.results + verify_roots.results | selectattr('msg', 'defined') }}"
           loop_control:
             label: "{{ item.item }}"
           when: not verify_missing

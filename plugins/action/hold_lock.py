@@ -13,12 +13,13 @@ import time
 from pathlib import Path
 from typing import Any
 
-from ansible.errors import AnsibleConnectionFailure, AnsibleError
+from ansible.errors import AnsibleConnectionFailure
 from ansible.plugins.action import ActionBase
 
-from .check_root import explain
+from .check_root import NoRoot, run_as_root
 
 _TAKE_SECONDS = 60
+_RESET_SECONDS = 10  # a connection that fails later has timed out, and another one would only double the wait
 _UNWIND_SECONDS = 10  # then the lock ends, even if a connection plugin has caught the interrupt
 _POLL_SECONDS = 0.1
 _MAX_DESCRIPTORS = 256  # Ansible has copied the terminal to one of the first
@@ -31,36 +32,38 @@ class ActionModule(ActionBase):
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
+        host = self._task.delegate_to or (task_vars or {})["inventory_hostname"]
+        path = str(self._task.args["path"])
         try:
-            return result | self._take(str(self._task.args["path"]))
-        except AnsibleConnectionFailure:
-            raise
-        except AnsibleError as error:
-            return result | {"problem": explain(str(error))}
+            self._check_root(host)
+            return result | self._take(host, path)
+        except NoRoot as error:
+            return result | {"problem": str(error)}
 
-    def _take(self, path: str, is_first_try: bool = True) -> dict[str, str]:
-        """Returns `holder` or `problem` if the lock was not taken. Raises AnsibleError without root access."""
+    def _check_root(self, host: str) -> None:
+        """Comes before the holder, which would send a wrong password once more. Raises NoRoot."""
+        started = time.monotonic()
+        try:
+            run_as_root(self, host, "true")
+        except AnsibleConnectionFailure:
+            if time.monotonic() - started > _RESET_SECONDS:
+                raise
+            run_as_root(self, host, "true")  # SSH may have used a shared connection from before a reboot
+
+    def _take(self, host: str, path: str) -> dict[str, str]:
+        """Returns `holder` or `problem` if the lock was not taken. Raises NoRoot."""
         playbook = os.getppid()  # this process is a worker, which ends with its task
         who = f"{self._task.args['who']} (pid {playbook})"
         exit_status = self._start_holder(playbook, path, who)
         deadline = time.monotonic() + _TAKE_SECONDS
         while time.monotonic() < deadline:
             ended = bool(select.select([exit_status], [], [], 0)[0])  # checked first: the file then names the holder
-            holder = self._read_holder(path)
+            holder = run_as_root(self, host, f'echo "{_MARK}$(cat {path}.who 2>/dev/null){_MARK}"').split(_MARK)[-2]
             if ended:
-                status = os.read(exit_status, 1)
-                if not status and is_first_try:  # SSH may have used a shared connection from before a reboot
-                    return self._take(path, is_first_try=False)
-                return _refusal(status, holder, path)
+                return _refusal(os.read(exit_status, 1), holder, path)
             if holder == who:
                 return {}
         return {"problem": f"cannot take the lock {path} within {_TAKE_SECONDS} s: check that host's load."}
-
-    def _read_holder(self, path: str) -> str:
-        answer = self._low_level_execute_command(f'echo "{_MARK}$(cat {path}.who 2>/dev/null){_MARK}"')
-        if answer["rc"]:
-            raise AnsibleError(" ".join((answer["stdout"] or answer["stderr"]).split()))
-        return str(answer["stdout"].split(_MARK)[-2])
 
     def _start_holder(self, playbook: int, path: str, who: str) -> int:
         """Starts the holder in a new process. Returns a pipe that receives its exit status as one byte."""

@@ -11,7 +11,7 @@ The connection plugin in stand_in_plugins/ answers for the machines. It shares t
     world.json     the answers to commands, and the faults
     commands       a line for each command that a machine has received
     MACHINE.who    the playbook that holds the lock of this machine
-    MACHINE.stale  makes this machine reset the next connection for the lock
+    MACHINE.stale  makes this machine reset the next connection
 
 A run that loses a machine gets a copy of their folder, with its `output` and its exit `status`.
 """
@@ -32,6 +32,7 @@ PLUGINS = Path(__file__).with_name("stand_in_plugins")
 RELEASE = {"id": "0123456789ab", "built": False}
 PORTS = {"address": 3011, "peers": 3013}
 DELETION = "remove_folder data /"  # in the command that deletes the data
+WRONG_PASSWORD = "a wrong password"  # in place of a command that sudo has refused
 # Before 2.19, a template returns text if its result has such values. So no variable may hold those of a whole host.
 OF_OTHER_ROLES = {"bought": datetime.date(2020, 1, 1), "needs_facts": "{{ ansible_facts.fqdn }}"}
 
@@ -64,7 +65,8 @@ class StandIns:
     facts: dict[str, object] = field(default_factory=dict)  # of all machines, instead of the usual ones
     levels: dict[str, int] = field(default_factory=dict)  # in the status of all masters
     locked: tuple[str, ...] = ()  # the machines that a playbook of another operator, "ann", has locked
-    rebooted: tuple[str, ...] = ()  # the machines that reset the first connection for the lock
+    rebooted: tuple[str, ...] = ()  # the machines that reset the first connection
+    wrong_password: tuple[str, ...] = ()  # the machines whose sudo refuses the password
     loses_leader: bool = False  # after the first removal of a member
     users: int = 0  # in the data that a restore finds
     is_outdated: bool = False  # all processes need a restart
@@ -110,8 +112,11 @@ class StandIns:
         readers = [f"h{digit}" for digit in self.readers]
         machines = {name: int(name[1:]) for name in masters + readers} | self.machines
         hosts = {name: {"stand_in_machine": f"m{n}", "service_ip": _address(n)} for name, n in machines.items()}
+        for variables in hosts.values():
+            if variables["stand_in_machine"] not in self.wrong_password:
+                variables["ansible_become"] = False
         groups = {"router": masters[:1], "masters": masters, "readers": readers, "slaves": masters + readers}
-        settings = {"ansible_connection": "stand_in", "ansible_become": False}
+        settings = {"ansible_connection": "stand_in"}
         settings |= {"tinysns_mutual_tls": False, "pki_folder": str(self.folder / "pki")} | self.settings
         settings |= OF_OTHER_ROLES
         children = {group: {"hosts": dict.fromkeys(names)} for group, names in groups.items()}
@@ -135,6 +140,7 @@ class StandIns:
             "answers": answers,
             "broken": self.broken,
             "lost_at": self.lost_at,
+            "wrong_password": self.wrong_password,
             "loses_leader": self.loses_leader,
         }
 

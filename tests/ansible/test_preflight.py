@@ -230,7 +230,7 @@ def test_one_refusal_names_every_problem_of_every_host_once() -> None:
     assert [line[: len(start)] for line, start in zip(said, expected, strict=True)] == list(expected)
 
 
-@pytest.mark.parametrize(("of_lock", "count"), [("cannot become root (2)", 1), ("cannot write the lock", 2)])
+@pytest.mark.parametrize(("of_lock", "count"), [("cannot become root (1)", 1), ("cannot write the lock", 2)])
 def test_the_lock_adds_a_problem_only_for_another_cause(of_lock: str, count: int) -> None:
     tried = {"cluster_root": {"msg": "cannot become root (1)"}, "lock_problems": {"b": of_lock}}
     assert preflight(only={"b": tried}).count("cannot") == count

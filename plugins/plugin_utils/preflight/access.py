@@ -12,8 +12,7 @@ def problem(host: str, variables: Mapping[str, Any]) -> str:
     reason = " ".join(str(root.get("msg", "")).split())
     if not root.get("unreachable"):
         of_lock = str(variables.get("lock_problems", {}).get(host, ""))
-        has_same_cause = of_lock.split()[:3] == reason.split()[:3]  # both tasks need a login and root
-        return reason if has_same_cause else f"{reason} {of_lock}".strip()
+        return reason if reason == of_lock else f"{reason} {of_lock}".strip()  # without root, both have one sentence
     if variables.get("cluster_may_be_absent"):
         return ""
     address = variables.get("ansible_host", host)

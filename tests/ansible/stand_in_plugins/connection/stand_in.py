@@ -11,7 +11,7 @@ import signal
 from pathlib import Path
 from typing import Any
 
-from ansible.errors import AnsibleConnectionFailure
+from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.plugins.connection import ConnectionBase
 
 DOCUMENTATION = """
@@ -53,8 +53,11 @@ class Connection(ConnectionBase):
             raise AnsibleConnectionFailure(f"{self._machine} is lost")
         if self._has_fault("broken", command):
             return 1, b"", b"it is broken"
+        is_refused = sudoable and self.become and self._machine in self._world["wrong_password"]
         with (self._folder / "commands").open("a") as file:
-            file.write(json.dumps([self._machine, command]) + "\n")
+            file.write(json.dumps([self._machine, "a wrong password" if is_refused else command]) + "\n")
+        if is_refused:
+            raise AnsibleError("Incorrect sudo password")
         status, output = self._answer_module(command) if module else self._answer_script(command)
         return status, output.encode(), b""
 
@@ -63,10 +66,10 @@ class Connection(ConnectionBase):
 
     def _answer_script(self, command: str) -> tuple[int, str]:
         holder = self._folder / f"{self._machine}.who"
+        if (stale := holder.with_suffix(".stale")).exists():
+            stale.unlink()
+            raise AnsibleConnectionFailure(f"{self._machine} has reset the connection")
         if "flock" in command:
-            if (stale := holder.with_suffix(".stale")).exists():
-                stale.unlink()
-                raise AnsibleConnectionFailure(f"{self._machine} has reset the connection")
             if holder.exists():
                 return 75, ""
             holder.write_text(re.findall(r"[\w.-]+@.*?\(pid \d+\)", command)[0])
