@@ -1,6 +1,13 @@
+- name: Create the group of the system user  # with `USERGROUPS_ENAB no`, useradd would choose the group `users`
+  ansible.builtin.group:
+    name: "{{ tinysns_user }}"
+    system: true
+  when: not cluster_seen.has_user
+
 - name: Create the system user
   ansible.builtin.user:
     name: "{{ tinysns_user }}"
+    group: "{{ tinysns_user }}"
     system: true
     shell: /usr/sbin/nologin
     home: /nonexistent
@@ -29,7 +36,7 @@
     path: "{{ item.dest }}"
     state: directory
     owner: "{{ item.owner }}"
-    group: "{{ item.owner }}"
+    group: root
     mode: "{{ item.mode }}"
   loop: "{{ query('tinysns.cluster.differing', *base_folders) | rejectattr('dest', 'in', base_missing) }}"
   loop_control:
