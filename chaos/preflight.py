@@ -11,15 +11,18 @@ from chaos.inventory import ANY, Inventory
 from chaos.plan import KILLS, Plan, fault_name, kind_name, stored_kind, stored_target, target_name
 from chaos.remotes import Remotes
 from chaos.waiting import NotYet, retry
+from tinysns.operators.status import MasterState, RouterState, SlaveState
 
 Name = tuple[str, str]  # kind and target, as in the registry
 
 _UNANSWERED_ATTEMPTS = 5  # attempts without any answer until the network counts as unreachable
 _AGAIN_SECONDS = 0.25
+_CLOSED_SECONDS = 15.0  # until a port that answers on no host counts as closed; processes that start need less
 _IF_UNREACHABLE = (
-    ", or open these ports in the firewall. Behind a NAT, set service_public_ip."
-    " For the lab, put `lab/hosts exec` before the command"
+    "open each port for this machine in the firewall. To see whether the service runs, run playbooks/status.yml"
 )
+_IN_PLAYGROUND = "start `sns play` again"
+_IF_NONE_ANSWERS = ". Behind a NAT, set service_public_ip. For the lab, put `lab/hosts exec` before the command"
 
 
 def read_faults(text: str, has_readers: bool = False) -> Sequence[Name]:
@@ -96,20 +99,18 @@ def choose_addresses(inventory: Inventory) -> Inventory:
     for _ in range(_UNANSWERED_ATTEMPTS):
         answers = []
         for choice in choices:
-            cluster = look(choice)
-            kinds = (cluster.masters, cluster.slaves, cluster.routers, cluster.backup_routers)
-            answered = [bool(process.pid) for processes in kinds for process in processes]
-            if all(answered):
+            answered, silent = _split_by_answer(look(choice))
+            if not silent:
                 return choice
-            answers.append(sum(answered))
+            answers.append(len(answered))
         if any(answers):
             return choices[answers.index(max(answers))]
         time.sleep(_AGAIN_SECONDS)
     ips = dict.fromkeys(host.called_ip or host.service_ip for choice in choices for host in choice.hosts)
     ports = sorted({port for h in inventory.hosts for port in (h.router_port, h.master_port, h.slave_port) if port})
     tried = f"{', '.join(ips)} (ports {', '.join(map(str, ports))})"
-    more = "" if inventory.is_playground else _IF_UNREACHABLE
-    raise CannotRun(f"no process of the service answers at {tried}; {_remedy(inventory)}{more}")
+    remedy = _IN_PLAYGROUND if inventory.is_playground else _IF_UNREACHABLE + _IF_NONE_ANSWERS
+    raise CannotRun(f"no process of the service answers at {tried}; {remedy}")
 
 
 def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
@@ -118,10 +119,7 @@ def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
     Raises CannotRun, for example if the user has not allowed faults in this cluster.
     """
     choose_addresses(inventory)  # without any answer, do not wait
-    try:
-        cluster = retry(lambda: look(inventory).healthy(), seconds)
-    except NotYet as e:
-        raise CannotRun(f"the cluster is not healthy {e}; {_remedy(inventory)}") from e
+    cluster = _wait_until_healthy(inventory, seconds)
     for host, master in zip(inventory.masters, cluster.masters, strict=True):
         if host.allowed_cluster not in (ANY, master.cluster_id):
             other = f", only in {host.allowed_cluster}" if host.allowed_cluster else ""
@@ -132,5 +130,38 @@ def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
     return cluster
 
 
-def _remedy(inventory: Inventory) -> str:
-    return "start `sns play` again" if inventory.is_playground else "deploy first (ansible-playbook deploy.yml)"
+def _wait_until_healthy(inventory: Inventory, seconds: float) -> ClusterView:
+    """Raises CannotRun after `seconds`, or earlier if a port answers on no host."""
+    closed_at = time.monotonic() + _CLOSED_SECONDS
+    silent: list[str] = []
+
+    def attempt() -> ClusterView:
+        nonlocal silent
+        cluster = look(inventory)
+        answered, silent = _split_by_answer(cluster)
+        closed = ", ".join(sorted(_ports(silent) - _ports(answered)))
+        if closed and time.monotonic() >= closed_at and not inventory.is_playground:
+            raise CannotRun(f"no host answers on port {closed}; {_IF_UNREACHABLE}")
+        return cluster.healthy()
+
+    try:
+        return retry(attempt, seconds)
+    except NotYet as e:
+        if inventory.is_playground:
+            remedy = _IN_PLAYGROUND
+        elif silent:
+            remedy = f"nothing answers at {', '.join(silent)}: {_IF_UNREACHABLE}"
+        else:
+            remedy = "for the next steps, run playbooks/status.yml"
+        raise CannotRun(f"the cluster is not healthy {e}; {remedy}") from e
+
+
+def _split_by_answer(cluster: ClusterView) -> tuple[list[str], list[str]]:
+    """Return the addresses of the processes that have answered, and those of the others."""
+    processes: tuple[RouterState | MasterState | SlaveState, ...]
+    processes = (*cluster.all_routers, *cluster.masters, *cluster.slaves)
+    return [one.address for one in processes if one.pid], [one.address for one in processes if not one.pid]
+
+
+def _ports(addresses: Iterable[str]) -> set[str]:
+    return {address.rpartition(":")[2] for address in addresses}

@@ -1,5 +1,7 @@
 """The runner calls the addresses that answer, and injects faults only into a cluster that the user has named."""
 
+import itertools
+import math
 from dataclasses import replace
 from pathlib import Path
 
@@ -8,7 +10,7 @@ import pytest
 from chaos import preflight
 from chaos.cannot_run import CannotRun
 from chaos.cluster import ClusterView
-from chaos.inventory import Inventory
+from chaos.inventory import ANY, Inventory
 from tests.chaos.fake_hosts import HOSTS, cluster
 
 PRIVATE, PUBLIC = "10.0.0.", "192.0.2."
@@ -41,8 +43,51 @@ def test_clients_call_the_addresses_that_answer(
 
 def test_the_addresses_that_do_not_answer_are_named(monkeypatch: pytest.MonkeyPatch) -> None:
     answer_at(monkeypatch)
-    with pytest.raises(CannotRun, match=f"{PRIVATE}1, .*{PUBLIC}4 .*3010"):
+    with pytest.raises(CannotRun, match=f"{PRIVATE}1, .*{PUBLIC}4 .*3010.*firewall") as refusal:
         preflight.check_healthy(BEHIND_NAT, 60)
+    assert "deploy" not in str(refusal.value)
+
+
+def close(monkeypatch: pytest.MonkeyPatch, ending: str, looks: float = math.inf) -> None:
+    """Processes whose address has this ending answer only after this number of looks."""
+    counter = itertools.count()
+
+    def look(_: Inventory) -> ClusterView:
+        view, is_closed = cluster(), next(counter) < looks
+        return ClusterView(
+            *(
+                tuple(
+                    type(one)(one.address, "connection refused", one.name)
+                    if is_closed and one.address.endswith(ending)
+                    else one
+                    for one in processes
+                )
+                for processes in (view.routers, view.masters, view.slaves, view.backup_routers)
+            )
+        )
+
+    monkeypatch.setattr(preflight, "look", look)
+
+
+@pytest.mark.parametrize("port", ["3010", "3011", "3012"])
+def test_a_port_that_is_closed_on_all_hosts_is_named_early(monkeypatch: pytest.MonkeyPatch, port: str) -> None:
+    close(monkeypatch, f":{port}")
+    monkeypatch.setattr(preflight, "_CLOSED_SECONDS", 0)
+    with pytest.raises(CannotRun, match=f"port {port}; .*firewall") as refusal:
+        preflight.check_healthy(BEHIND_NAT, 3600)
+    assert "deploy" not in str(refusal.value)
+
+
+def test_a_port_that_is_closed_on_one_host_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    close(monkeypatch, "3:3012")
+    with pytest.raises(CannotRun, match=f"at {PRIVATE}3:3012: .*firewall") as refusal:
+        preflight.check_healthy(BEHIND_NAT, 0)
+    assert "deploy" not in str(refusal.value)
+
+
+def test_masters_that_are_still_starting_get_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    close(monkeypatch, ":3011", looks=2)
+    preflight.check_healthy(Inventory(Path("mine.yml"), tuple(replace(h, allowed_cluster=ANY) for h in HOSTS)), 60)
 
 
 def test_faults_need_the_id_of_this_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
