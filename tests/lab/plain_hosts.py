@@ -1,11 +1,15 @@
 """Turns new hosts of a lab into plain ones, as a user rents them. Nothing on them is made to fit the service.
 
-Each has Debian 11 with Python 3.9, one network card, one disk, and a user whose sudo asks for a password. Only the
-lab's simulated clock stays, because containers cannot set the real one. A boot brings the second card and disk back.
+Each has Debian 11 with Python 3.9, one network card, one disk, and a user whose sudo asks for a password. As on a
+hardened host, a new user gets no group of its own. The last host already has the service user, in the group `users`.
+Only the lab's simulated clock stays, because containers cannot set the real one. A boot brings the second card and
+disk back.
 
 The lab's switch is the NAT. Commands of `lab/hosts exec` are outside of it, and must call the public addresses.
+Its firewall opens only the ports that the docs open to the control machine.
 """
 
+import re
 import secrets
 import shlex
 import subprocess
@@ -13,6 +17,7 @@ from pathlib import Path
 
 from tinylab import provision, settings
 
+from tests.docs.pages import ROOT
 from tests.lab import own_lab
 
 SUITE = "bullseye"
@@ -39,6 +44,7 @@ def create(lab: own_lab.Lab, programs: Path, count: int = settings.DEFAULT_HOSTS
     hosts = lab.settings.hosts[:count]
     for host in hosts:
         lab.run("ssh", host.name, shlex.join(("sudo", "sh", "-ec", _make_plain(lab.settings, host))))
+    lab.run("ssh", hosts[-1].name, "sudo useradd --system --gid users tinysns")
     lab.run("exec", "ip", "address", "add", _OUTSIDE, "dev", lab.settings.service.bridge)
     lab.run("exec", "nft", _nat(lab.settings, hosts))
     _write_ssh(lab.settings, hosts, programs)
@@ -56,6 +62,7 @@ dpkg --purge {_PACKAGES_OF_THE_LAB}
 useradd --create-home --shell /bin/bash --groups sudo --password {shlex.quote(_password_hash())} {USER}
 cp -r ~lab/.ssh ~{USER}
 chown -R {USER}: ~{USER}
+sed -i 's/^USERGROUPS_ENAB.*/USERGROUPS_ENAB no/' /etc/login.defs
 """
 
 
@@ -64,13 +71,21 @@ def _password_hash() -> str:
     return subprocess.check_output(("openssl", "passwd", "-6", "-stdin"), input=PASSWORD, text=True).strip()
 
 
+def _ports_for_control_machine() -> list[str]:
+    """Return the ports and ranges that the table "Ports" opens to it, as nft writes them."""
+    section = (ROOT / "docs/deploying.md").read_text().partition("### Ports")[2].partition("\n#")[0]
+    cells = re.findall(r"(?m)^\| (\d[^|]*) \|[^|]*\|[^|]*control machine", section)
+    return [cell.replace(" to ", "-") for cell in cells]
+
+
 def _nat(lab: settings.Lab, hosts: tuple[settings.Host, ...]) -> str:
-    """Return the rules of the NAT. Port 22 of the private addresses stays open, for `lab/hosts`."""
+    """Return the rules of the NAT and its firewall. Port 22 of the private addresses stays open, for `lab/hosts`."""
     pairs = ", ".join(f"{public_ip(host)} : {host.management_ip}" for host in hosts)
     return f"""table ip cloud {{
   chain private {{
     type filter hook output priority raw
     ip daddr {lab.management.subnet} tcp dport != 22 drop
+    ip daddr {_OUTSIDE} tcp dport != {{ {", ".join(_ports_for_control_machine())} }} drop
   }}
   chain public {{
     type nat hook output priority -100

@@ -1,4 +1,7 @@
-"""The three steps of docs/deploying.md lead from a fresh clone to a chaos report, with Debian's own Ansible."""
+"""The three steps of docs/deploying.md lead from a fresh clone to a chaos report, with Debian's own Ansible.
+
+plain_hosts.py describes the hosts, and the firewall before them.
+"""
 
 import json
 import os
