@@ -15,7 +15,10 @@ from ansible.plugins.action import ActionBase
 _VERSION_SECONDS = 10
 _REMEDY = "check sudo there, and add -K if it needs a password. If you log in as root, set `ansible_user: root`."
 _WRONG_PASSWORD = "check the password, and run the playbook again."
-_NEEDS_TERMINAL = "sudo needs a terminal (requiretty): set `ansible_pipelining: false` in the inventory."
+_NEEDS_TERMINAL = (  # sudo refuses before it asks for a password
+    "sudo needs a terminal (requiretty): set `ansible_pipelining: false` in the inventory,"
+    " and add -K if it needs a password."
+)
 _SUDO_RS = (
     "its sudo is sudo-rs, whose password prompt this Ansible does not recognize: use ansible-core 2.22 or newer."
     " On Ubuntu, you can instead set `ansible_become_exe: sudo.ws` in the inventory."
