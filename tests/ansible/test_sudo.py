@@ -95,9 +95,17 @@ def test_an_ansible_that_misses_the_prompt_of_sudo_rs_names_the_way_out_after_on
     assert not re.search("-K|host key", outcome.prose)
 
 
+@pytest.mark.downloads
+def test_a_host_that_hangs_stays_unreachable_so_that_a_deploy_can_skip_it(tmp_path: Path) -> None:
+    outcome = preflight_with_sudo(tmp_path, "exec sleep 30", programs_of("newest"))
+    assert "skip_unreachable=true" in outcome.errors, outcome.output
+
+
 def test_requiretty_is_named_after_one_attempt(tmp_path: Path) -> None:
     sudo = 'echo >>"$0.calls"; echo "sudo: sorry, you must have a tty to run sudo" >&2; exit 1'
-    assert "set `ansible_pipelining: false`" in preflight_with_sudo(tmp_path, sudo).errors
+    errors = preflight_with_sudo(tmp_path, sudo).errors
+    assert "set `ansible_pipelining: false`" in errors
+    assert "add -K if it needs a password" in errors
     assert (tmp_path / "sudo.calls").read_text() == "\n"
 
 

@@ -167,3 +167,4 @@ def test_a_password_that_sudo_does_not_need_is_not_sent(sudo: Path) -> None:
 def test_a_missing_or_wrong_sudo_password_is_refused_at_the_login(sudo: Path, password: str, sentence: str) -> None:
     with pytest.raises(CannotRun, match=sentence):
         open_remote(replace(LOCAL, become_password=password))
+    assert sudo.with_suffix(".log").read_text().count("-S -k") == bool(password), "more attempts can lock an account"
