@@ -15,7 +15,7 @@ def open_process(pid: int) -> int:
     return os.pidfd_open(pid) if hasattr(os, "pidfd_open") else _call(_OPEN, pid, 0)
 
 
-def send_signal(descriptor: int, number: signal.Signals) -> None:
+def send_signal(descriptor: int, number: int) -> None:
     """Send a signal to the process of this descriptor. Raise ProcessLookupError if it has ended."""
     if hasattr(signal, "pidfd_send_signal"):
         signal.pidfd_send_signal(descriptor, number)

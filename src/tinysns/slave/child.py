@@ -34,7 +34,7 @@ class Child:
         self._pidfd = -1
         on_end(self._how())
 
-    def signal(self, number: signal.Signals) -> None:
+    def signal(self, number: int) -> None:
         """Send a signal. Do nothing if the process has just ended: `on_end` reports that."""
         if self._pidfd >= 0:
             try:
