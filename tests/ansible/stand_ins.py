@@ -100,6 +100,8 @@ class StandIns:
         control = self.run(playbook, *arguments, loss={"machine": machine, "until": until})
         control.outcome.succeeded()
         assert control.machines(until), control.outcome.output
+        for folder in self.folder.glob("lost-*"):
+            assert (folder / "missed").exists(), f"it has ended before the loss:\n{(folder / 'output').read_text()}"
         return {
             folder.name: Run.read(
                 Outcome(int((folder / "status").read_text()), (folder / "output").read_text()), folder

@@ -51,6 +51,10 @@ class CallbackModule(CallbackBase):
             (folder / "status").write_text(str(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])))
             return
         multiprocessing.util._run_after_forkers()  # older versions of Ansible keep one queue for all plays
+        if rpc := sys.modules.get("ansible._internal._rpc_host"):  # from 2.22 on, workers call a thread of the parent
+            rpc._server_ready.clear()
+            rpc.LocalManager._shared_instance = None
+            rpc.LocalManager.shared_instance()
         os.environ.update(STAND_IN_FOLDER=str(folder), STAND_IN_LOST=self._loss["machine"])
         with (folder / "output").open("w") as output:
             for stream in (sys.stdout, sys.stderr):

@@ -50,6 +50,7 @@ class Connection(ConnectionBase):
             cmd = base64.b64decode(script[1]).decode()
         command = ast.literal_eval(module[1].decode()) if module else cmd
         if self._machine == os.environ.get("STAND_IN_LOST") or self._has_fault("lost_at", command):
+            (self._folder / "missed").touch()
             raise AnsibleConnectionFailure(f"{self._machine} is lost")
         if self._has_fault("broken", command):
             return 1, b"", b"it is broken"
