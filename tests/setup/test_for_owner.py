@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.ansible.playbook import play
+
 pytestmark = pytest.mark.root
 
 ROOT = Path(__file__).parents[2]
@@ -48,6 +50,31 @@ def test_a_signal_reaches_the_command_and_its_last_files_go_to_the_owner(checkou
     ) as process:
         print("typed", file=process.stdin, flush=True)
         assert process.stdout.readline() == "typed\n"
-        (os.killpg if number == signal.SIGINT else os.kill)(process.pid, number)  # a terminal signals the whole group
+        process.send_signal(number)
         assert process.wait(120) == 7
+    check_owners(checkout)
+
+
+def test_the_command_does_not_survive_a_kill(checkout: Path) -> None:
+    command = ("scripts/for_owner", "sh", "-c", "echo started; exec cat")
+    with subprocess.Popen(command, cwd=checkout, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        assert process.stdout.readline() == b"started\n"
+        process.kill()
+        assert process.stdout.read() == b""
+
+
+def test_a_lab_inside_the_checkout_keeps_its_files(checkout: Path) -> None:
+    script = "mkdir -p 'build/a [lab]/base' && touch 'build/a [lab]/id_ed25519.pub'"
+    subprocess.run(("scripts/for_owner", "sh", "-c", script), cwd=checkout, check=True)
+    assert [(checkout / name).stat().st_uid for name in ("build", "build/a [lab]/base")] == [OWNER, 0]
+
+
+@pytest.mark.ansible
+def test_a_playbook_that_fails_gives_its_files_to_the_owner(checkout: Path) -> None:
+    for name in ("plugins", "meta", "collections"):
+        shutil.copytree(ROOT / name, checkout / name, symlinks=True)
+    shutil.copy(ROOT / "ansible.cfg", checkout)
+    (checkout / "write.yml").write_text(f"- hosts: localhost\n  tasks:\n    - raw: {WRITE} && false\n")
+    environment = {name: value for name, value in os.environ.items() if name != "ANSIBLE_CONFIG"}
+    assert play("write.yml", "-i", ",", folder=checkout, environment=environment).status == 2
     check_owners(checkout)

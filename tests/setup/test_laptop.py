@@ -55,6 +55,7 @@ def test_the_commands_of_the_readme_work_on_a_users_machine(tmp_path: Path, step
             step(command)
             paste(machine, command)
         check_report(machine, of_lab=True)
+        paste(machine, "sudo .venv/bin/ansible-playbook playbooks/collect_logs.yml")
 
         step("reboot a host, and remove the lab")
         machine.type(f"{log_in} 'sudo touch /run/before && sudo systemd-run --on-active=1 reboot'")

@@ -1,9 +1,7 @@
 # Provides one release for each Python version and machine type of the hosts, on the control machine.
 - name: Set up the build; this takes minutes the first time, and build/setup.log shows the progress
   ansible.builtin.shell:
-    cmd: >-
-      mkdir -p build && scripts/for_owner scripts/setup run >build/setup.log 2>&1 ||
-      { tail -n 20 build/setup.log >&2; exit 1; }
+    cmd: mkdir -p build && scripts/setup run >build/setup.log 2>&1 || { tail -n 20 build/setup.log >&2; exit 1; }
     chdir: "{{ release_checkout }}"
   check_mode: false
   changed_when: false

@@ -3,9 +3,10 @@ release_needs_setup: "{{ not release_file and (release_checkout ~ '/native') is 
 
 # Building needs the packages of the set-up. With release_file, scripts/build_release needs only the standard library,
 # and copies an archive into Ansible's temporary folder.
-release_builder: >-
-  {{ ([release_checkout ~ '/scripts/for_owner', release_checkout ~ '/.venv/bin/python'] if release_needs_setup
-      else [ansible_playbook_python]) + ['-E', release_checkout ~ '/scripts/build_release'] }}
+release_builder:
+  - "{{ release_checkout ~ '/.venv/bin/python' if release_needs_setup else ansible_playbook_python }}"
+  - -E
+  - "{{ release_checkout }}/scripts/build_release"
 release_source: >-
   {{ ['--from=' ~ release_file | expanduser | realpath,
       '--out=' ~ lookup('tinysns.cluster.temporary_folder')] if release_file else [] }}
