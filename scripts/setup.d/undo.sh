@@ -1,35 +1,51 @@
 #!/usr/bin/env bash
 # A part of scripts/setup: restores the folders that a set-up has changed, if it fails or is interrupted.
 
-old_folders=build/before-setup
-changed_folders=''
+old_folders=build/before-setup  # has a copy of each, with % in place of each slash of its path
+discarded=$old_folders.discarded  # has copies that may be incomplete
+seen_folders=''
+
+begin_changes() {
+  mkdir -p build
+  if has flock; then  # a Mac lacks it
+    exec 9>>build/setup.lock
+    flock --nonblock 9 || { say "another set-up is running; waiting for it"; flock 9; }
+  fi
+  restore_old  # after a set-up that was killed
+  trap end_changes EXIT
+  trap 'exit 129' HUP
+  trap 'exit 130' INT
+  trap 'exit 143' TERM
+}
 
 # Takes a folder that the set-up is about to change. Hard links are enough, because installers replace whole files.
 keep_old() {
-  local old=$old_folders/$1
-  [[ " $changed_folders " != *" $1 "* ]] || return 0
-  [ -n "$changed_folders" ] || rm -rf $old_folders  # of a set-up that was killed
-  if [ -d "$1" ]; then
-    mkdir -p "$(dirname "$old")"
-    cp -al "$1" "$old" 2>/dev/null || { rm -rf "$old"; cp -a "$1" "$old"; }  # some file systems have no hard links
-  fi
-  changed_folders+=" $1"
+  [[ " $seen_folders " != *" $1 "* ]] || return 0
+  seen_folders+=" $1"
+  [ -d "$1" ] || return 0
+  rm -rf $discarded
+  cp -al "$1" $discarded 2>/dev/null || { rm -rf $discarded; cp -a "$1" $discarded; }  # not all disks have hard links
+  mkdir -p $old_folders
+  mv $discarded "$old_folders/${1//\//%}"
 }
 
-finish_or_undo() {
-  local status=$? folder
-  trap '' HUP INT TERM
-  for folder in $changed_folders; do
-    if [ $status != 0 ] && [ -e "$old_folders/$folder" ]; then
-      rm -rf "$folder"
-      mv "$old_folders/$folder" "$folder"
-      echo "setup: $folder is as it was before" >&2
-    fi
+restore_old() {
+  local old folder
+  for old in "$old_folders"/* "$old_folders"/.[!.]*; do
+    [ -e "$old" ] || continue
+    folder=${old##*/}
+    folder=${folder//%//}
+    rm -rf "$folder"
+    mv "$old" "$folder"
+    echo "setup: $folder is as it was before the set-up that did not finish" >&2
   done
-  [ -z "$changed_folders" ] || rm -rf $old_folders
 }
 
-trap finish_or_undo EXIT
-trap 'exit 129' HUP
-trap 'exit 130' INT
-trap 'exit 143' TERM
+end_changes() {
+  local status=$?
+  trap '' HUP INT TERM
+  [ $status = 0 ] || restore_old
+  rm -rf $discarded
+  [ ! -e $old_folders ] || { mv $old_folders $discarded; rm -rf $discarded; }
+  ! has flock || flock --unlock 9  # a program that still runs may have inherited the file
+}

@@ -41,6 +41,7 @@ install_python_packages() {  # takes a folder, and uv's options for the groups a
   say "Python packages into $venv (pinned, with hashes)"
   keep_old "$venv"
   index=${PIP_INDEX_URL:-$("$venv/bin/python" -m pip config get global.index-url 2>/dev/null || true)}
+  [ $EUID != 0 ] || [ -O . ] || export UV_LINK_MODE=copy  # scripts/for_owner must not give away the files in root's cache
   [ -z "$index" ] || export UV_DEFAULT_INDEX=${UV_DEFAULT_INDEX:-$index}  # uv does not read the settings of pip
   "${uv[@]}" --compile-bytecode --require-hashes --constraints requirements/all.txt -r pyproject.toml "${missing[@]}"
   TINYSNS_CLIENT_ONLY=1 "${uv[@]}" --no-deps --no-build-isolation --editable .  # scripts/compile_member adds the member

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
+ENVIRONMENT = os.environ | {"PYTHON": ""}
 # It works as uv does until it fails: it deletes the old files, and then writes new ones.
 FAILING_UV = "#!/bin/sh\nrm .venv/bin/sns\ntouch .venv/bin/new\n{ending}\n"
 
@@ -32,10 +33,9 @@ def contents(checkout: Path) -> dict[Path, bytes]:
     return {path: path.read_bytes() if path.is_file() else b"" for path in (checkout / ".venv").rglob("*")}
 
 
-def set_up(checkout: Path, *as_user: str, **variables: str) -> subprocess.CompletedProcess[str]:
-    environment = os.environ | {"PYTHON": ""} | variables
-    command = (*as_user, "bash", "scripts/setup", "python")
-    return subprocess.run(command, cwd=checkout, env=environment, capture_output=True, text=True)
+def set_up(checkout: Path, *as_user: str, mode: str = "python", **variables: str) -> subprocess.CompletedProcess[str]:
+    command = (*as_user, "bash", "scripts/setup", mode)
+    return subprocess.run(command, cwd=checkout, env=ENVIRONMENT | variables, capture_output=True, text=True)
 
 
 @pytest.mark.parametrize("ending", ["exit 2", "kill -INT $PPID", "kill -TERM $PPID", "kill -HUP $PPID"])
@@ -45,7 +45,28 @@ def test_an_installation_that_ends_halfway_is_undone(checkout: Path, ending: str
     done = set_up(checkout)
     assert (done.returncode != 0, ".venv is as it was" in done.stderr) == (True, True), done.stderr
     assert contents(checkout) == before
-    assert list((checkout / "build").iterdir()) == []
+    assert os.listdir(checkout / "build") == ["setup.lock"]
+
+
+def test_the_next_set_up_undoes_one_that_was_killed(checkout: Path) -> None:
+    (checkout / ".venv/bin/uv").write_text(FAILING_UV.format(ending="kill -KILL $PPID"))
+    before = contents(checkout)
+    set_up(checkout)
+    assert contents(checkout) != before
+    assert set_up(checkout, mode="a mode that fails").returncode == 1
+    assert contents(checkout) == before
+
+
+def test_a_second_set_up_waits_for_the_first(checkout: Path) -> None:
+    (checkout / ".venv/bin/uv").write_text(FAILING_UV.format(ending="echo halfway; read -r line; exit 2"))
+    before = contents(checkout)
+    options = {"cwd": checkout, "stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+    with subprocess.Popen(("bash", "scripts/setup", "python"), env=ENVIRONMENT, **options) as first:
+        assert "halfway\n" in first.stdout
+        with subprocess.Popen(("bash", "scripts/setup", "a mode that fails"), **options) as second:
+            assert "waiting" in second.stdout.readline()
+            first.stdin.close()
+    assert contents(checkout) == before
 
 
 def test_an_environment_for_another_python_replaces_the_old_one_only_if_it_works(checkout: Path) -> None:
