@@ -56,8 +56,11 @@ def interpreter(version: str) -> Path:
 
 
 def environment(version: str) -> Path:
-    """Return the programs' folder of an environment with the packages of the tests. It is .venv, if that fits."""
-    if (ROOT / f".venv/lib/python{version}").exists():
+    """Return the programs' folder of an environment with the packages of the tests. It is .venv, if that fits.
+
+    The newest Python always gets its own, because users run .venv, and a warning must not end their servers.
+    """
+    if version != NEWEST and (ROOT / f".venv/lib/python{version}").exists():
         return ROOT / ".venv/bin"
     folder = _FOLDER / f"{version}-tests"
     variables = os.environ | {"PYTHON": str(interpreter(version))}
@@ -79,5 +82,8 @@ def _warning_filters() -> str:
 if __name__ == "__main__":
     try:
         print(environment(sys.argv[1]))
-    except (pytest.skip.Exception, subprocess.CalledProcessError) as error:
+    except pytest.skip.Exception as reason:
+        print(f"==> {reason}, so this part uses the Python of .venv", file=sys.stderr)
+        print(ROOT / ".venv/bin")
+    except subprocess.CalledProcessError as error:
         sys.exit(f"cannot install Python {sys.argv[1]}: {error}")
