@@ -17,12 +17,11 @@ Name = tuple[str, str]  # kind and target, as in the registry
 
 _UNANSWERED_ATTEMPTS = 5  # attempts without any answer until the network counts as unreachable
 _AGAIN_SECONDS = 0.25
-_CLOSED_SECONDS = 15.0  # until a port that answers on no host counts as closed; processes that start need less
 _IF_UNREACHABLE = (
     "open each port for this machine in the firewall. To see whether the service runs, run playbooks/status.yml"
 )
 _IN_PLAYGROUND = "start `sns play` again"
-_IF_NONE_ANSWERS = ". Behind a NAT, set service_public_ip. For the lab, put `lab/hosts exec` before the command"
+_IF_NONE_ANSWERS = ". Behind a NAT, set service_public_ip. For the lab, put `sudo lab/hosts exec` before the command"
 
 
 def read_faults(text: str, has_readers: bool = False) -> Sequence[Name]:
@@ -71,7 +70,7 @@ def split_by_support(remotes: Remotes, wanted: Sequence[Name]) -> tuple[tuple[Na
     """
     of_hosts = dict.fromkeys(kind_name(kind) for kind, target in wanted if FAULTS[kind, target].needs_real_host)
     if of_hosts and remotes.inventory.is_playground:
-        raise CannotRun(f"{', '.join(of_hosts)}: only possible on real hosts; start some with `make demo`")
+        raise CannotRun(f"{', '.join(of_hosts)}: only possible on real hosts; start some with `sudo make demo`")
     reasons = {name: FAULTS[name].available(remotes) for name in dict.fromkeys(wanted)}
     possible = tuple(name for name in wanted if not reasons[name])
     return possible, tuple(f"{fault_name(*name)}: {why}" for name, why in reasons.items() if why)
@@ -131,17 +130,13 @@ def check_healthy(inventory: Inventory, seconds: float) -> ClusterView:
 
 
 def _wait_until_healthy(inventory: Inventory, seconds: float) -> ClusterView:
-    """Raises CannotRun after `seconds`, or earlier if a port answers on no host."""
-    closed_at = time.monotonic() + _CLOSED_SECONDS
+    """Raises CannotRun after `seconds`, and names the addresses that do not answer."""
     silent: list[str] = []
 
     def attempt() -> ClusterView:
         nonlocal silent
         cluster = look(inventory)
-        answered, silent = _split_by_answer(cluster)
-        closed = ", ".join(sorted(_ports(silent) - _ports(answered)))
-        if closed and time.monotonic() >= closed_at and not inventory.is_playground:
-            raise CannotRun(f"no host answers on port {closed}; {_IF_UNREACHABLE}")
+        _, silent = _split_by_answer(cluster)
         return cluster.healthy()
 
     try:
@@ -161,7 +156,3 @@ def _split_by_answer(cluster: ClusterView) -> tuple[list[str], list[str]]:
     processes: tuple[RouterState | MasterState | SlaveState, ...]
     processes = (*cluster.all_routers, *cluster.masters, *cluster.slaves)
     return [one.address for one in processes if one.pid], [one.address for one in processes if not one.pid]
-
-
-def _ports(addresses: Iterable[str]) -> set[str]:
-    return {address.rpartition(":")[2] for address in addresses}

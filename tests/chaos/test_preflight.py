@@ -69,18 +69,10 @@ def close(monkeypatch: pytest.MonkeyPatch, ending: str, looks: float = math.inf)
     monkeypatch.setattr(preflight, "look", look)
 
 
-@pytest.mark.parametrize("port", ["3010", "3011", "3012"])
-def test_a_port_that_is_closed_on_all_hosts_is_named_early(monkeypatch: pytest.MonkeyPatch, port: str) -> None:
-    close(monkeypatch, f":{port}")
-    monkeypatch.setattr(preflight, "_CLOSED_SECONDS", 0)
-    with pytest.raises(CannotRun, match=f"port {port}; .*firewall") as refusal:
-        preflight.check_healthy(BEHIND_NAT, 3600)
-    assert "deploy" not in str(refusal.value)
-
-
-def test_a_port_that_is_closed_on_one_host_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    close(monkeypatch, "3:3012")
-    with pytest.raises(CannotRun, match=f"at {PRIVATE}3:3012: .*firewall") as refusal:
+@pytest.mark.parametrize("ending", [":3010", ":3011", ":3012", "3:3012"])
+def test_a_port_that_is_closed_on_all_hosts_or_on_one_is_named(monkeypatch: pytest.MonkeyPatch, ending: str) -> None:
+    close(monkeypatch, ending)
+    with pytest.raises(CannotRun, match=f"answers at .*{ending}: .*firewall") as refusal:
         preflight.check_healthy(BEHIND_NAT, 0)
     assert "deploy" not in str(refusal.value)
 
