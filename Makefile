@@ -20,7 +20,7 @@ export LC_ALL := C.UTF-8
 endif
 
 # pip, cargo and Ansible need a home folder. A user of `docker run --user` has none.
-ifeq ($(shell [ -d "$${HOME-}" ] && [ "$$HOME" != / ] || { mkdir -p build/home; echo none; }),none)
+ifeq ($(shell [ -d ~ ] && [ ~ != / ] || { mkdir -p build/home; echo none; }),none)
 export HOME := $(CURDIR)/build/home
 endif
 
@@ -96,7 +96,7 @@ demo-three: setup-lab  ## run the demo on three hosts, in a separate lab
 	@echo "==> $(WINDOWS) kills, one every $(WINDOW_SECONDS) s, while clients post and read"
 	lab/hosts exec $(VENV)/sns-chaos run -i inventory/lab-three.yml \
 	  --windows $(WINDOWS) --window-seconds $(WINDOW_SECONDS)
-	@echo "==> to use it: export LAB_PREFIX=$(LAB_PREFIX); to remove it: LAB_PREFIX=$(LAB_PREFIX) lab/hosts purge"
+	@echo "==> to use it: export LAB_PREFIX=$(LAB_PREFIX); to remove it: $${SUDO_USER:+sudo }LAB_PREFIX=$(LAB_PREFIX) lab/hosts purge"
 
 chaos-hour: setup-lab  ## kill a random process every 30 s for an hour
 	lab/hosts exec $(VENV)/sns-chaos run --faults kill --windows 120 $(window_options) $(CHAOS)

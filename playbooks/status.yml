@@ -10,7 +10,7 @@
       {{ ansible_play_hosts_all | map('extract', hostvars, 'status') | selectattr('stdout', 'defined') }}
     status_tables: "{{ status_answers | selectattr('stdout') }}"
     status_silent: >-
-      No host can be reached over SSH; the errors are above. In the lab, run `lab/hosts up`.
+      No host can be reached over SSH; the errors are above. In the lab, run `sudo lab/hosts up`.
     status_no_service: >-
       No host can report the status. If it was never deployed: ansible-playbook deploy.yml. If it was stopped:
       ansible-playbook playbooks/start.yml.

@@ -23,7 +23,7 @@ PYTHONS, FOR_PIP, (BOOTSTRAP,) = (SUPPORTED[name] for name in ("pythons", "pytho
 OLDEST_ANSIBLE, NEWEST_ANSIBLE = SUPPORTED["ansibles"]
 FOR_LAB = SUPPORTED["debians_for_lab"]
 MINORS = [int(version.removeprefix("3.")) for version in PYTHONS]
-# These files cannot read the list: they run on hosts or in the installed collection, or other tools read them.
+# These files cannot read the list: they run on hosts or in the installed collection, or others read them.
 COPIES = [
     ("pyproject.toml", f'requires-python = ">={OLDEST}"'),
     ("pyproject.toml", f'target-version = "py3{MINORS[0]}"'),
@@ -37,6 +37,11 @@ COPIES = [
     ("roles/cluster/files/describe_host.py", f'(3, {MINORS[0]}, 0, "final") <= sys.version_info'),
     ("roles/cluster/files/describe_host.py", f"sys.version_info < (3, {MINORS[-1] + 1})"),
     ("scripts/releases/pinned_python.py", f"Python {OLDEST} to {NEWEST}"),
+    ("roles/cluster/meta/argument_specs.yml", f"hosts, {OLDEST} to {NEWEST}."),
+    ("docs/start.md", f"`make`, and Python {BOOTSTRAP} to {FOR_PIP[-1]}"),
+    ("docs/start.md", f"need only Python {OLDEST} to {FOR_PIP[-1]}"),
+    ("docs/deploying.md", f"The service runs with Python {OLDEST} to {NEWEST}"),
+    ("docs/deploying.md", f"Python {BOOTSTRAP} as `/usr/bin/python3`"),
     ("meta/runtime.yml", f'requires_ansible: ">={OLDEST_ANSIBLE}.0"'),
     ("playbooks/parts/lookup_plugins/with_this_collection.py", f"_ANSIBLE = ({OLDEST_ANSIBLE.replace('.', ', ')})"),
     ("requirements/control/oldest-ansible.txt", f"ansible-core=={OLDEST_ANSIBLE}.0 "),

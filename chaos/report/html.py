@@ -85,7 +85,8 @@ def repeat_command(run: Run) -> str:
     words += shlex.split(record.access)
     if not record.local and Path(record.inventory).match("inventory/lab*.yml"):  # its hosts have their own network
         lab = [f"LAB_PREFIX={prefix}"] if (prefix := os.environ.get("LAB_PREFIX")) else []
-        words = [*lab, "lab/hosts", "exec", *words]
+        sudo = ["sudo"] if "SUDO_USER" in os.environ else []
+        words = [*sudo, *lab, "lab/hosts", "exec", *words]
     return shlex.join([*words, "--plan", str(_nearby(run.folder / "plan.json")), *record.load.split()])
 
 

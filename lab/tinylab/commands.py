@@ -18,13 +18,13 @@ from .settings import MAX_HOSTS, Host, Lab
 ANSWER_SECONDS = 300.0  # a host boots in three, but this machine may be busy
 EXIT_NOT_ALL_ANSWER = 3
 EXIT_CANNOT_RUN_HERE = 3
-FOR_OWNER = Path(__file__).resolve().parents[2] / "scripts/for_owner"
+CHECKOUT = Path(__file__).resolve().parents[2]
 
 
 def check(lab: Lab) -> int:
     """Print whether this machine can run the lab once it has the packages. Return the exit code: 3 if it cannot."""
     try:
-        preflight.check_system()
+        preflight.check_system(lab)
         preflight.check_root()
         preflight.check_kernel(lab)
     except (LabError, OSError) as error:  # OSError: a basic program is missing, or the disk is read-only
@@ -117,10 +117,12 @@ def execute(lab: Lab, words: list[str]) -> None:
     _require_up(lab)
     if not words:
         raise LabError("exec needs a command: lab/hosts exec CMD ...")
-    if not shutil.which(words[0]):
+    program = shutil.which(words[0]) or shutil.which(words[0], path=CHECKOUT / ".venv/bin")  # sudo resets the PATH
+    if not program:
         raise LabError(f"there is no command {words[0]!r} on this machine")
     sys.stdout.flush()
-    os.execv(FOR_OWNER, [FOR_OWNER, "nsenter", f"--net={lab.switch}", "--", *words])
+    for_owner = CHECKOUT / "scripts/for_owner"
+    os.execv(for_owner, [for_owner, "nsenter", f"--net={lab.switch}", "--", program, *words[1:]])
 
 
 def power_cut(lab: Lab, names: Sequence[str]) -> None:

@@ -44,10 +44,12 @@ def check_root() -> None:
         raise LabError("root is needed, for namespaces and mounts; run it with sudo")
 
 
-def check_system() -> None:
+def check_system(lab: Lab) -> None:
     """Raise LabError unless this system can install the lab's packages, in versions that are new enough."""
     if not shutil.which("apt-get"):
         raise LabError(f"it needs apt-get, to build its hosts; {SUITABLE_SYSTEMS}")
+    if lab.apt_lines:  # the user has chosen the hosts' release, and the key that verifies it
+        return
     # apt itself needs this library. It has the version of systemd-nspawn, and is known without package lists.
     version = run("dpkg-query", "--show", "--showformat=${Version} ", "libsystemd0", check=False).stdout
     found = re.match(r"(?:\d+:)?(\d+)", version)

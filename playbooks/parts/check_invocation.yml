@@ -27,7 +27,7 @@
       {{ invocation_no_cluster }}
       {%- elif invocation_lab and (invocation_lab ~ '/ssh_config') is not exists -%}
       There are no hosts yet. For your own, copy inventory/four-hosts.example.yml to inventory/mine.yml, edit it,
-      and add `-i inventory/mine.yml`. For four hosts on this machine, run `make lab` as root.
+      and add `-i inventory/mine.yml`. For four hosts on this machine, run `sudo make lab`.
       {%- elif invocation_is_left_out -%}
       --limit {{ ansible_limit }} selects no host of the cluster: name one of its hosts, or leave it out.
       {%- elif invocation_strategy is search('free|host_pinned') -%}

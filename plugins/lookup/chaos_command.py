@@ -53,7 +53,8 @@ def command(cluster: str, options: Mapping[str, Any], root: Path, *, in_lab: boo
     if assignments := list(_assignments(options)):
         words = ["env", *assignments, *words]
     if in_lab and is_checkout:
-        words = [_short(root / "lab/hosts"), "exec", *words]
+        sudo = ["sudo"] if "SUDO_USER" in os.environ else []
+        words = [*sudo, _short(root / "lab/hosts"), "exec", *words]
     if is_checkout and not runner.exists():  # a deploy of a release file sets up nothing
         return f"{shlex.quote(_short(root / 'scripts/setup'))} runner && {shlex.join(words)}"
     return shlex.join(words)

@@ -86,7 +86,7 @@ argument_specs:
         type: path
         default: /usr/bin/python3
         description: >-
-          Python that runs the service and Ansible's modules on the hosts, 3.11 or newer. If the default is too old,
+          Python that runs the service and Ansible's modules on the hosts, 3.11 to 3.14. If the default is too old,
           the deploy finds or brings another one for the service
         example: /bin/python3
       tinysns_config:

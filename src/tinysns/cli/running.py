@@ -21,7 +21,9 @@ EXIT_INTERRUPTED = 130  # 128 + SIGINT, as in shells
 
 T = TypeVar("T")
 
-_OUTSIDE = "start `sns play`, or check the service with playbooks/status.yml; for the lab, use `lab/hosts exec sns ...`"
+_OUTSIDE = (
+    "start `sns play`, or check the service with playbooks/status.yml; for the lab, use `sudo lab/hosts exec sns ...`"
+)
 
 
 def with_client(work: Callable[..., Awaitable[None]]) -> Callable[..., None]:
