@@ -1,4 +1,5 @@
-# shellcheck shell=bash disable=SC2034
+#!/usr/bin/env bash
+# shellcheck disable=SC2034  # other scripts read the variables
 # The versions that Tiny SNS supports, oldest first. The set-up and the tests read them here.
 # tests/test_versions.py compares every other place that names one. CONTRIBUTING.md says which command runs which.
 

@@ -121,7 +121,7 @@ def execute(lab: Lab, words: list[str]) -> None:
     if not program:
         raise LabError(f"there is no command {words[0]!r} on this machine")
     sys.stdout.flush()
-    for_owner = CHECKOUT / "scripts/for_owner"
+    for_owner = f"{CHECKOUT}/scripts/for_owner"
     os.execv(for_owner, [for_owner, "nsenter", f"--net={lab.switch}", "--", program, *words[1:]])
 
 

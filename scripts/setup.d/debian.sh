@@ -10,7 +10,7 @@ is_installed() { [[ $(dpkg-query -W -f='${Status}' "$1" 2>/dev/null) == *'ok ins
 
 install_packages() {
   local package missing=() output
-  has apt-get || fail "this target needs Debian ${debians_for_lab/ / or } (apt-get is not here); make play, demo and test do not"
+  has apt-get || fail "this target needs apt-get, as on Debian or Ubuntu; make play, demo and test do not"
   for package in "$@"; do
     is_installed "$package" || missing+=("$package")
   done

@@ -5,6 +5,7 @@
 tools=build/tools
 machine=$(uname -m)
 PATH=$PWD/$tools/bin:$PATH
+: "${pythons:?comes from requirements/supported.sh}"
 oldest_python=${pythons%% *}
 newest_python=${pythons##* }
 python_programs=''  # the newest first

@@ -12,6 +12,7 @@ The connection plugin in stand_in_plugins/ answers for the machines. It shares t
     commands       a line for each command that a machine has received
     MACHINE.who    the playbook that holds the lock of this machine
     MACHINE.stale  makes this machine reset the next connection
+    missed         exists once the run has tried to reach a lost machine
 
 A run that loses a machine gets a copy of their folder, with its `output` and its exit `status`.
 """
