@@ -70,11 +70,12 @@ def test_a_lab_inside_the_checkout_keeps_its_files(checkout: Path) -> None:
 
 
 @pytest.mark.ansible
-def test_a_playbook_that_fails_gives_its_files_to_the_owner(checkout: Path) -> None:
-    for name in ("plugins", "meta", "collections"):
+def test_a_playbook_that_fails_in_another_folder_gives_the_files_to_the_owner(checkout: Path) -> None:
+    for name in ("collections", "meta", "playbooks", "plugins", "roles"):
         shutil.copytree(ROOT / name, checkout / name, symlinks=True)
-    shutil.copy(ROOT / "ansible.cfg", checkout)
-    (checkout / "write.yml").write_text(f"- hosts: localhost\n  tasks:\n    - raw: {WRITE} && false\n")
+    shutil.copy(ROOT / "deploy.yml", checkout)
+    subprocess.run(("sh", "-c", WRITE), cwd=checkout, check=True)
     environment = {name: value for name, value in os.environ.items() if name != "ANSIBLE_CONFIG"}
-    assert play("write.yml", "-i", ",", folder=checkout, environment=environment).status == 2
+    outcome = play(f"{checkout}/deploy.yml", "-i", ",", folder=checkout.parent, environment=environment)
+    assert outcome.status == 2, outcome.output
     check_owners(checkout)

@@ -1,4 +1,4 @@
-"""The callback `for_owner`."""
+"""The callback `for_owner`. Every playbook imports a file beside this folder, so Ansible loads it without a setting."""
 
 import atexit
 import os
@@ -16,15 +16,16 @@ description:
   - The lab needs root, and playbooks write releases, logs and backups into the checkout.
 """
 
-_SCRIPT = Path(__file__).resolve().parents[2] / "scripts/for_owner"
+_CHECKOUT = Path(__file__).resolve().parents[3]
 
 
 class CallbackModule(CallbackBase):
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"
-    CALLBACK_NAME = "tinysns.cluster.for_owner"
-    CALLBACK_NEEDS_ENABLED = True
+    CALLBACK_NAME = "for_owner"
+    CALLBACK_NEEDS_ENABLED = False
 
     def v2_playbook_on_start(self, playbook: Any) -> None:
-        if os.geteuid() == 0:  # at the exit, because Ansible reports no end after an error or Ctrl-C
-            atexit.register(subprocess.run, (_SCRIPT, "true"), check=False)
+        if os.geteuid() == 0 and _CHECKOUT.stat().st_uid != 0:
+            # At the exit, because Ansible reports no end after an error or Ctrl-C.
+            atexit.register(subprocess.run, (_CHECKOUT / "scripts/for_owner", "true"), check=False)
