@@ -96,7 +96,8 @@ demo-three: setup-lab  ## run the demo on three hosts, in a separate lab
 	@echo "==> $(WINDOWS) kills, one every $(WINDOW_SECONDS) s, while clients post and read"
 	lab/hosts exec $(VENV)/sns-chaos run -i inventory/lab-three.yml \
 	  --windows $(WINDOWS) --window-seconds $(WINDOW_SECONDS)
-	@echo "==> to use it: export LAB_PREFIX=$(LAB_PREFIX); to remove it: $${SUDO_USER:+sudo }LAB_PREFIX=$(LAB_PREFIX) lab/hosts purge"
+	@hosts="$${SUDO_USER:+sudo }LAB_PREFIX=$(LAB_PREFIX) lab/hosts"; \
+	  echo "==> to log in: $$hosts ssh h2; to remove it: $$hosts purge"
 
 chaos-hour: setup-lab  ## kill a random process every 30 s for an hour
 	lab/hosts exec $(VENV)/sns-chaos run --faults kill --windows 120 $(window_options) $(CHAOS)

@@ -10,8 +10,8 @@ begin_changes() {
   if has flock; then  # a Mac lacks it
     exec 9>>build/setup.lock
     flock --nonblock 9 || { say "another set-up is running; waiting for it"; flock 9; }
+    restore_old  # no other one runs, so these are of a set-up that was killed
   fi
-  restore_old  # after a set-up that was killed
   trap end_changes EXIT
   trap 'exit 129' HUP
   trap 'exit 130' INT
@@ -20,13 +20,15 @@ begin_changes() {
 
 # Takes a folder that the set-up is about to change. Hard links are enough, because installers replace whole files.
 keep_old() {
+  local old=$old_folders/${1//\//%}
   [[ " $seen_folders " != *" $1 "* ]] || return 0
   seen_folders+=" $1"
   [ -d "$1" ] || return 0
   rm -rf $discarded
   cp -al "$1" $discarded 2>/dev/null || { rm -rf $discarded; cp -a "$1" $discarded; }  # not all disks have hard links
   mkdir -p $old_folders
-  mv $discarded "$old_folders/${1//\//%}"
+  rm -rf "$old"
+  mv $discarded "$old"
 }
 
 restore_old() {
@@ -36,6 +38,7 @@ restore_old() {
     folder=${old##*/}
     folder=${folder//%//}
     rm -rf "$folder"
+    mkdir -p "$(dirname "$folder")"
     mv "$old" "$folder"
     echo "setup: $folder is as it was before the set-up that did not finish" >&2
   done
