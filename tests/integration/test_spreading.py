@@ -1,17 +1,22 @@
-"""With default settings, a few timelines use the leader and a crowd all voters. A kill moves only one share."""
+"""By default, a few timelines use the leader and a crowd all voters. A kill moves only one share."""
 
 import asyncio
 import os
 from contextlib import AsyncExitStack
+from dataclasses import replace
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
-from tinysns.local.local_cluster import LocalCluster, until
+from tinysns.client._links.link import Link
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 
 pytestmark = pytest.mark.cluster
 
 TIMELINES = 240
+# With the usual timeout, timelines also leave a master that a busy machine keeps waiting.
+PATIENT = replace(HOWEVER_SLOW, try_seconds=60.0)
 
 
 async def open_timelines(service: LocalCluster) -> dict[str, int]:
@@ -50,7 +55,7 @@ async def test_a_crowd_spreads_and_the_kill_of_a_standby_moves_only_its_share(se
         for into in some:
             stack.callback(tasks.create_task(read(into)).cancel)
 
-    async with service.client() as client, asyncio.TaskGroup() as tasks, AsyncExitStack() as stack:
+    async with service.client(PATIENT) as client, asyncio.TaskGroup() as tasks, AsyncExitStack() as stack:
         session, leader = client.session(), await service.leader()
         await asyncio.gather(session.login("ann"), session.login("bob"), session.follow("bob", "ann"))
         start(texts[:3])
@@ -66,12 +71,14 @@ async def test_a_crowd_spreads_and_the_kill_of_a_standby_moves_only_its_share(se
         standby = next(name for name in service.names if name != leader)
         others = [name for name in service.names if name != standby]
         before = await asyncio.gather(*map(service.master_status, others))
-        service.kill_host(standby)
-        await session.post("ann", "after")
-        await all_have(["before", "after"])
+        # A master's `local_reads` cannot count the openings: it includes the probes that follow any late message.
+        with mock.patch.object(Link, "timeline", autospec=True, side_effect=Link.timeline) as opening:
+            service.kill_host(standby)
+            await session.post("ann", "after")
+            await all_have(["before", "after"])
         after = await asyncio.gather(*map(service.master_status, others))
         assert [state.term for state in after] == [state.term for state in before]
-        assert sum(new.local_reads - old.local_reads for old, new in zip(before, after, strict=True)) == TIMELINES // 4
+        assert opening.call_count == TIMELINES // 4
 
         service.revive_host(standby)
         await spread_is(dict.fromkeys(service.names, TIMELINES // 4))
