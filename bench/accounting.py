@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 
 _CPU_CLOCK = 2  # CPUCLOCK_SCHED of the whole process; see clock_getcpuclockid(3)
 _VOLUNTARY = "voluntary_ctxt_switches:"

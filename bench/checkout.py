@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, TypeAlias, TypeVar
 from unittest import mock
 
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 from tinysns.local.local_settings import Table
 
 ROOT = Path(__file__).resolve().parents[1]

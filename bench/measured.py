@@ -13,13 +13,13 @@ import grpc
 
 from bench import freezable_master
 from bench.checkout import Checkout
-from chaos.cannot_run import CannotRun
-from chaos.cluster import ClusterView, look
-from chaos.cluster_lock import ClusterLock
-from chaos.inventory import Inventory, InventoryHost
-from chaos.local_inventory import inventory_of
-from chaos.preflight import check_healthy
-from chaos.remotes import Remotes
+from chaos.errors import CannotRun
+from chaos.hosts.inventory import Inventory, InventoryHost
+from chaos.hosts.local_inventory import inventory_of
+from chaos.hosts.remotes import Remotes
+from chaos.hosts.status import ClusterView, look
+from chaos.runner.lock import ClusterLock
+from chaos.runner.preflight import check_healthy
 from chaos.waiting import NotYet, complete, retry
 from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster

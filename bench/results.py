@@ -16,8 +16,8 @@ from typing import Any, Self
 
 import msgspec
 
-from chaos.cannot_run import CannotRun
-from chaos.checks.percentiles import Summary, summarise
+from chaos.errors import CannotRun
+from chaos.measures.percentiles import Summary, summarise
 
 _MAX_SHOWN = 20  # values in a line of progress
 

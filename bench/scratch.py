@@ -4,7 +4,7 @@ import resource
 import shutil
 from pathlib import Path
 
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 
 _MARKER = ".tinysns-bench"
 

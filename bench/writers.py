@@ -14,8 +14,8 @@ from functools import partial
 from pathlib import Path
 
 from bench.accounting import Span, watching
-from chaos.cannot_run import CannotRun
-from chaos.helpers import Helper
+from chaos.errors import CannotRun
+from chaos.traffic.helpers import Helper
 from tinysns.client import Client, Session
 from tinysns.local.local_cluster import HOWEVER_SLOW
 

@@ -14,26 +14,25 @@ from click.core import ParameterSource
 from rich.console import Console
 from rich.table import Table
 
-from chaos.cannot_run import CannotRun
-from chaos.capacity import RESERVE, IdleMeter, choose_load
 from chaos.checks.verdict import Word
-from chaos.cluster_lock import ClusterLock, stop
 from chaos.command import ReportConsole, inventory_option, local_option, output_option, run_cli
+from chaos.errors import RUNNER_FAILED, CannotRun, CannotWrite, Trouble, cannot_write
 from chaos.faults import FAULTS
-from chaos.inventory import read_inventory
-from chaos.local_inventory import read_playground
-from chaos.plan import Plan, kind_name, make_plan, make_rounds, read_plan, target_name
-from chaos.preflight import check_plan, choose_addresses, read_budgets, read_faults, split_by_support
-from chaos.record import read_record
-from chaos.remotes import Remotes
+from chaos.hosts.inventory import read_inventory
+from chaos.hosts.local_inventory import read_playground
+from chaos.hosts.remotes import Remotes
+from chaos.records.plan import Plan, kind_name, make_plan, make_rounds, read_plan, target_name
+from chaos.records.record import read_record
 from chaos.report import build, publish
 from chaos.report.compare import compare, got_worse, read_report, show_comparison
 from chaos.report.console import show
-from chaos.run import RECOVER_SECONDS, Options, new_folder, run
+from chaos.runner.capacity import RESERVE, IdleMeter, choose_load
+from chaos.runner.lock import ClusterLock, stop
+from chaos.runner.preflight import check_plan, choose_addresses, read_budgets, read_faults, split_by_support
+from chaos.runner.run import RECOVER_SECONDS, Options, new_folder, run
 from chaos.traffic.course_clients import FAMILIES, is_served
 from chaos.traffic.library_clients import Pace
 from chaos.traffic.processes import Load
-from chaos.trouble import RUNNER_FAILED, CannotWrite, Trouble, cannot_write
 
 EXIT = {Word.PASS: 0, Word.FAIL: 1, Word.TOO_SLOW: 2, Word.NO_VERDICT: 3}
 _WINDOWS = 12

@@ -10,9 +10,8 @@ from typing import Any
 import click
 from rich.console import Console
 
-from chaos.cannot_run import CannotRun
-from chaos.remotes import RemoteError
-from chaos.trouble import cannot_write
+from chaos.errors import CannotRun, cannot_write
+from chaos.hosts.remotes import RemoteError
 from tinysns.client import SnsError
 from tinysns.runtime import stdio
 from tinysns.runtime.errors import CannotStart

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from bench.cluster.context import Effort
 from bench.results import Sink
-from chaos.bare import BareClient, Baseline, start_server
-from chaos.bare_server import BareServer
-from chaos.helpers import Helper
+from chaos.runner.baseline import BareClient, Baseline, start_server
+from chaos.runner.baseline_server import BareServer
+from chaos.traffic.helpers import Helper
 
 _WRITE = b"x" * 256
 _BLOCK_BYTES = 1 << 20

@@ -14,7 +14,7 @@ import grpc
 
 from bench.cluster.checked_traffic import one_author, posting
 from bench.cluster.context import BenchContext
-from chaos.helpers import Helper, with_death_signal
+from chaos.traffic.helpers import Helper, with_death_signal
 from tinysns.domain import events
 from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel

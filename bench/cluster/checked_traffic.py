@@ -6,9 +6,9 @@ from pathlib import Path
 
 from bench.cluster.context import BenchContext, unique_name
 from bench.results import Lost
-from chaos.cannot_run import CannotRun
 from chaos.checks.delivery import Delivered, check_delivery
-from chaos.history import (
+from chaos.errors import CannotRun
+from chaos.records.history import (
     Histories,
     read_histories,
 )

@@ -15,9 +15,9 @@ from bench.cluster.rounds import NAMES, OLD_NAMES, chosen, run_rounds
 from bench.measured import Local, take_cluster
 from bench.results import Entry, Lost, Measure, Results, Sink, entries
 from bench.tables import overview, publish
-from chaos.cannot_run import CannotRun
 from chaos.command import COULD_NOT_RUN, inventory_option, output_option
-from chaos.inventory import read_inventory
+from chaos.errors import CannotRun
+from chaos.hosts.inventory import read_inventory
 
 LOST = 1
 

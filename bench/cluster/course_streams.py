@@ -7,7 +7,7 @@ import grpc
 
 from bench.cluster.context import BenchContext, unique_name
 from bench.results import Lost
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 from chaos.traffic.course_clients import CourseUser
 from chaos.waiting import complete
 from tinysns.rpc.channels import open_channel

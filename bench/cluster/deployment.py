@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from contextlib import AsyncExitStack, contextmanager
 
 from bench.cluster.context import BenchContext, unique_name
-from chaos.ansible_cli import beside_python
-from chaos.cannot_run import CannotRun
-from chaos.cluster import observe, routing_policy
-from chaos.inventory import Inventory
-from chaos.remotes import Remotes
+from chaos.errors import CannotRun
+from chaos.hosts.ansible_cli import beside_python
+from chaos.hosts.inventory import Inventory
+from chaos.hosts.remotes import Remotes
+from chaos.hosts.status import observe, routing_policy
 from chaos.waiting import complete
 from tinysns.client import Client
 from tinysns.rpc import calls

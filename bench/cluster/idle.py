@@ -8,10 +8,10 @@ import grpc
 
 from bench import accounting
 from bench.cluster.context import BenchContext
-from chaos.bare import start_server
-from chaos.bare_server import ECHO, BareServer
-from chaos.capacity import IdleMeter
-from chaos.helpers import Helper
+from chaos.runner.baseline import start_server
+from chaos.runner.baseline_server import ECHO, BareServer
+from chaos.runner.capacity import IdleMeter
+from chaos.traffic.helpers import Helper
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.csce438 import sns_pb2
 

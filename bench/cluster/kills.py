@@ -14,17 +14,17 @@ from bench.cluster.throughput import BATCH, post
 from bench.freezable_master import FREEZE_SECONDS
 from bench.measured import Local
 from bench.results import Lost
-from chaos.cannot_run import CannotRun
-from chaos.checks.downtime import NS_PER_MS, longest_ns
 from chaos.checks.verdict import Word
-from chaos.checks.waits import ByClient, Client
+from chaos.errors import CannotRun
 from chaos.faults import Target
-from chaos.helpers import Helper
-from chaos.history import read_histories
-from chaos.plan import make_plan
-from chaos.record import read_record
+from chaos.measures.downtime import NS_PER_MS, longest_ns
+from chaos.measures.waits import ByClient, Client
+from chaos.records.history import read_histories
+from chaos.records.plan import make_plan
+from chaos.records.record import read_record
 from chaos.report.contents import Run
-from chaos.run import RECOVER_SECONDS, Options, new_folder, run
+from chaos.runner.run import RECOVER_SECONDS, Options, new_folder, run
+from chaos.traffic.helpers import Helper
 from chaos.traffic.processes import Load
 from tests.signpost import Signpost
 

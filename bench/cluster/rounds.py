@@ -19,7 +19,7 @@ from bench.cluster.kills import frozen_python, kill_leader, restart_to_serving
 from bench.cluster.posts import busy_posts, single_posts
 from bench.cluster.throughput import overload, posts_per_second
 from bench.results import Sink
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 
 # In the order of each round: first measures that need an idle machine, last those that add many posts.
 _IN_ROUNDS: dict[str, Bench] = {

@@ -14,9 +14,9 @@ from bench import accounting
 from bench.cluster.context import BenchContext, unique_name
 from bench.measured import of_masters
 from bench.results import Lost
-from chaos.cannot_run import CannotRun
-from chaos.helpers import Helper
-from chaos.inventory import Inventory
+from chaos.errors import CannotRun
+from chaos.hosts.inventory import Inventory
+from chaos.traffic.helpers import Helper
 from tinysns.client import Client
 from tinysns.domain.writes import Answer, Outcome, Post
 

@@ -15,8 +15,8 @@ from bench.crowd.baseline import CrowdBaseline
 from bench.crowd.cluster import CrowdCluster
 from bench.crowd.rows import CLIENTS_CPU
 from bench.results import Measure, single
-from chaos.cannot_run import CannotRun
-from chaos.helpers import Helper
+from chaos.errors import CannotRun
+from chaos.traffic.helpers import Helper
 from chaos.waiting import complete
 
 _OPENING_FACTOR = 2  # clients get more time to connect than to receive a post

@@ -7,7 +7,7 @@ import time
 import grpc
 
 from bench.crowd.graph import STAR, user
-from chaos.bare_server import BareServer, Context
+from chaos.runner.baseline_server import BareServer, Context
 from tinysns.wire.v1.sns_pb2 import PostPage, Posts, TimelinePost, TimelineRequest
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from bench.checkout import Checkout
 from bench.crowd import roomy_master
 from bench.measured import Local
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 from chaos.waiting import complete
 from tinysns.domain import events
 from tinysns.operators import members

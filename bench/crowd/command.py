@@ -19,9 +19,9 @@ from bench.crowd.scenarios import SCENARIOS, Setup, Steps
 from bench.crowd.sizes import QUICK, Sizes
 from bench.results import Measure, Results, entries
 from bench.tables import detailed_cell, overview, paragraphs, publish
-from chaos.cannot_run import CannotRun
 from chaos.command import output_option
-from chaos.helpers import Helper
+from chaos.errors import CannotRun
+from chaos.traffic.helpers import Helper
 
 FAILED = 1
 _SPARE_DESCRIPTORS = 200

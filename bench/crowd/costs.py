@@ -13,7 +13,7 @@ from bench.crowd import graph
 from bench.crowd.baseline import CrowdBaseline
 from bench.crowd.cluster import CrowdCluster
 from bench.results import Lost
-from chaos.helpers import Helper
+from chaos.traffic.helpers import Helper
 from chaos.waiting import complete
 from tinysns.client import Client, Session, UpgradeNeeded
 from tinysns.local.local_cluster import HOWEVER_SLOW

@@ -16,7 +16,7 @@ from typing import TypeAlias
 
 from bench.checkout import Checkout
 from bench.crowd.sizes import Sizes
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 
 STAR = "star"
 _FOLLOWERS = {20: 100, 2000: 5}  # by their number of follows

@@ -18,7 +18,7 @@ from bench.crowd.audience import Audience
 from bench.crowd.cluster import CrowdCluster
 from bench.crowd.sizes import Sizes
 from bench.results import Measure, single
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 from tinysns.client import SnsError
 from tinysns.domain import pace
 from tinysns.runtime.process import CannotStart

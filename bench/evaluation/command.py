@@ -15,8 +15,8 @@ from bench.measured import take_cluster
 from bench.results import Sink
 from bench.tables import options
 from chaos.command import inventory_option, local_option, output_option
-from chaos.inventory import read_inventory
-from chaos.local_inventory import read_playground
+from chaos.hosts.inventory import read_inventory
+from chaos.hosts.local_inventory import read_playground
 from chaos.report import build, publish
 
 _WINDOW_SECONDS = 4.0

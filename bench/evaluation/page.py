@@ -8,10 +8,10 @@ from pathlib import Path
 from bench.checkout import ROOT
 from bench.results import Measure, Results, entries
 from bench.tables import of_report
-from chaos.checks.percentiles import summarise
 from chaos.faults import Target
-from chaos.history import Histories
-from chaos.plan import target_name
+from chaos.measures.percentiles import summarise
+from chaos.records.history import Histories
+from chaos.records.plan import target_name
 from chaos.report.contents import Run
 from chaos.report.plots import COLOURS, new_figure
 from chaos.report.rendering import render_page

@@ -13,11 +13,11 @@ import click
 from bench import checkout, scratch
 from bench.checkout import Checkout
 from bench.tables import paragraphs, table
-from chaos.cannot_run import CannotRun
 from chaos.checks.verdict import Word
 from chaos.cli import EXIT
 from chaos.command import output_option
-from chaos.helpers import with_death_signal
+from chaos.errors import CannotRun
+from chaos.traffic.helpers import with_death_signal
 
 _KILLS_PER_TURN = 9
 _WINDOW_SECONDS = 8  # as in `make demo`; after much shorter lives of a master, its slave delays the restart

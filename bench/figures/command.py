@@ -34,11 +34,11 @@ import msgspec
 from bench.figures import pages
 from bench.figures.parts import EMPTY_PARTS, PARTS
 from bench.figures.results import KEPT, keep, read_result, stamp_now
-from chaos import helpers
-from chaos.cannot_run import CannotRun
 from chaos.checks.verdict import Word
 from chaos.cli import EXIT
 from chaos.command import inventory_option
+from chaos.errors import CannotRun
+from chaos.traffic import helpers
 
 _START_LAB = "make lab deploy"
 _Results: TypeAlias = dict[str, list[Path]]  # by part: files, or their folders

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from pathlib import Path
 
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 
 README, FIGURES, CHAOS = Path("README.md"), Path("docs/figures.md"), Path("docs/chaos.md")
 _END = "<!-- end -->"

@@ -10,10 +10,10 @@ from typing import Any
 import msgspec
 
 from bench.results import Results
-from chaos.cannot_run import CannotRun
 from chaos.checks.verdict import Word
+from chaos.errors import CannotRun
 from chaos.report.rendering import machine
-from chaos.run import revision
+from chaos.runner.run import revision
 from tinysns import __version__
 
 KEPT = Path("build/figures")

@@ -16,9 +16,9 @@ from bench.figures.pages import CHAOS, FIGURES, README, Block
 from bench.figures.results import Result
 from bench.results import Results, number
 from bench.tables import of_report, paragraphs, table
-from chaos.cannot_run import CannotRun
-from chaos.checks.waits import Client
-from chaos.plan import LASTS
+from chaos.errors import CannotRun
+from chaos.measures.waits import Client
+from chaos.records.plan import LASTS
 from chaos.report import build
 from chaos.report.rows import LEADER_KILLS, NO_FAULT, Row
 from chaos.report.tables import PROBED, downtimes, faults_of, longest_waits

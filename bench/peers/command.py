@@ -34,8 +34,8 @@ from bench.peers.tiny import TinySns
 from bench.peers.workloads import RATES, WORKLOADS
 from bench.results import Measure, Results, entries
 from bench.tables import publish
-from chaos.cannot_run import CannotRun
 from chaos.command import COULD_NOT_RUN, output_option
+from chaos.errors import CannotRun
 
 DAMAGED = 1  # the exit status after a lost or duplicated post
 

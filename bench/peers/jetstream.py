@@ -13,7 +13,7 @@ from nats.js import JetStreamContext, api
 from bench.peers import system
 from bench.peers.system import HOST, NODES, PeerCluster, PeerCrowd, PeerWriter
 from bench.writers import WAIT_SECONDS, text_of
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 from tinysns.local.local_cluster import until
 from tinysns.local.ports import free_ports
 

@@ -14,8 +14,8 @@ from pathlib import Path
 from bench.checkout import ROOT
 from bench.clients import Crowd
 from bench.writers import Writer
-from chaos.cannot_run import CannotRun
-from chaos.helpers import with_death_signal
+from chaos.errors import CannotRun
+from chaos.traffic.helpers import with_death_signal
 
 HOST = "127.0.0.1"
 NODES = range(3)

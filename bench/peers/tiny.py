@@ -13,7 +13,7 @@ from bench import checkout
 from bench.clients import LibraryCrowd, number_of
 from bench.peers.system import NODES, Cluster
 from bench.writers import LibraryWriter, Writer, text_of
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 from chaos.traffic.course_clients import CourseUser
 from chaos.waiting import complete
 from tinysns.domain import pace

@@ -28,9 +28,9 @@ from bench.writers import (
     posting,
     watch_posts,
 )
-from chaos.cannot_run import CannotRun
-from chaos.checks.downtime import Wait, downtime_ms, longest_ms
-from chaos.helpers import Helper
+from chaos.errors import CannotRun
+from chaos.measures.downtime import Wait, downtime_ms, longest_ms
+from chaos.traffic.helpers import Helper
 from chaos.traffic.probe import QUICK_SECONDS
 from chaos.waiting import complete
 

@@ -30,9 +30,9 @@ from bench.crowd.graph import STAR
 from bench.results import Measure, single
 from bench.scale.quotas import Quotas
 from bench.writers import LibraryWriter, posting, watch_posts
-from chaos.cannot_run import CannotRun
-from chaos.checks.percentiles import summarise
-from chaos.helpers import Helper
+from chaos.errors import CannotRun
+from chaos.measures.percentiles import summarise
+from chaos.traffic.helpers import Helper
 from chaos.waiting import NotYet, complete, retry
 from tinysns.client import Limits
 from tinysns.client._links.choosing import LINKS

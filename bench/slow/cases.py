@@ -14,7 +14,7 @@ from pathlib import Path
 from bench.slow import faults, library
 from bench.slow.lasting import measure
 from bench.slow.waits import Row
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,9 +14,9 @@ from bench.slow.cases import CASES
 from bench.slow.faults import ISOLATING
 from bench.slow.waits import Row
 from bench.tables import paragraphs, table
-from chaos.cannot_run import CannotRun
 from chaos.command import output_option
-from chaos.helpers import with_death_signal
+from chaos.errors import CannotRun
+from chaos.traffic.helpers import with_death_signal
 
 _GROUPS = {name: name.partition("-")[0] for name in CASES}
 _SPARE_SECONDS = 300  # for a case, beside its fault

@@ -15,7 +15,7 @@ from bench.peers.etcd import Etcd, channel_to, status_of
 from bench.slow import waits
 from bench.slow.faults import STEP_SECONDS
 from bench.slow.waits import Probe, Row
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 from tinysns.client import Limits
 
 _DEADLINE_SECONDS = Limits().deadline_seconds

@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Iterator, Sequence
 from pathlib import Path
 
 from bench.slow.waits import background
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 from tinysns.local import keeper
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.local.local_settings import Table

@@ -15,7 +15,7 @@ from typing import Literal
 
 from bench.slow import faults, waits
 from bench.slow.waits import Fault, Probe, Row
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 from tinysns.client import Client, Limits, Unreachable
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.operators.status import cluster_status, master_state, transfer_leadership

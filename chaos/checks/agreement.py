@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Sequence
 
-from chaos.record import Leader, StateDigest
+from chaos.records.record import Leader, StateDigest
 
 
 def two_leaders(leaders: Sequence[Leader]) -> list[str]:

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 
 from chaos.checks.disconnections import excuses_typed_posts
 from chaos.checks.timelines import Finding
-from chaos.history import CourseHistory, Histories, Write, WriterHistory, number_of
-from chaos.record import RunRecord
-from chaos.streams import Stream
+from chaos.records.history import CourseHistory, Histories, Write, WriterHistory, number_of
+from chaos.records.record import RunRecord
+from chaos.records.streams import Stream
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 
 from chaos.checks.disconnections import excuses_deliveries
 from chaos.checks.timelines import Findings, StoredPost, Timeline, Wrong
-from chaos.history import CourseTimeline, Delivery, Histories, ReceiverHistory, number_of, text_of
-from chaos.record import RunRecord
-from chaos.streams import Stream
+from chaos.records.history import CourseTimeline, Delivery, Histories, ReceiverHistory, number_of, text_of
+from chaos.records.record import RunRecord
+from chaos.records.streams import Stream
 
 BACKLOG_POSTS = 20  # as the assignment demands
 

@@ -5,9 +5,9 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 
 from chaos.checks.agreement import compared
-from chaos.history import Histories, Result
-from chaos.plan import Plan, target_name
-from chaos.record import RunRecord
+from chaos.records.history import Histories, Result
+from chaos.records.plan import Plan, target_name
+from chaos.records.record import RunRecord
 
 MIN_POSTS = 10  # in each second without downtime, at the full pace of the machine
 MIN_CHANGES = 20  # of follows, by each mixer

@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from itertools import chain
 
 from chaos.checks.timelines import Finding, Findings, StoredPost, Timeline, Wrong
-from chaos.history import Delivery, ReceiverHistory, Result, Write, WriterHistory, number_of
+from chaos.records.history import Delivery, ReceiverHistory, Result, Write, WriterHistory, number_of
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,8 +6,8 @@ A fault of another process on the router's host explains nothing.
 from collections.abc import Iterator
 
 from chaos.faults import FAULTS, Target
-from chaos.history import CourseTimeline
-from chaos.record import FaultRecord, RunRecord
+from chaos.records.history import CourseTimeline
+from chaos.records.record import FaultRecord, RunRecord
 
 _KEEPALIVE_NS = 60 * 10**9  # a router ends the timeline of a client without a network within this time
 

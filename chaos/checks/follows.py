@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from chaos.checks.linearizable import Call, wrong_answer
 from chaos.checks.timelines import Finding, Findings, StoredPost, Timeline
-from chaos.history import Change, MixerHistory, Result
+from chaos.records.history import Change, MixerHistory, Result
 
 
 def check_follows(mixers: Sequence[MixerHistory]) -> tuple[Finding, ...]:

@@ -4,12 +4,12 @@ from dataclasses import dataclass
 
 from chaos.checks.course_posts import as_writer
 from chaos.checks.course_timelines import CourseTimelines
-from chaos.checks.crowd import different_clients
 from chaos.checks.delivery import Delivered, Merge
 from chaos.checks.follows import MixerTimeline
 from chaos.checks.timelines import Finding, Findings, Timeline, Wrong
-from chaos.history import Histories
-from chaos.record import RunRecord
+from chaos.measures.crowd import different_clients
+from chaos.records.history import Histories
+from chaos.records.record import RunRecord
 
 
 @dataclass(frozen=True, slots=True)

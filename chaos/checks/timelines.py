@@ -14,7 +14,7 @@ from collections.abc import Container
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
-from chaos.history import ReceiverHistory, Result, Write
+from chaos.records.history import ReceiverHistory, Result, Write
 
 
 @dataclass(frozen=True, slots=True)

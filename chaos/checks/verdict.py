@@ -15,18 +15,18 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from chaos.checks.agreement import different_states, two_leaders
-from chaos.checks.costs import CheckedFault, Waits, measure
 from chaos.checks.course_posts import CoursePosts, check_course
 from chaos.checks.coverage import by_window, coverage_gaps
 from chaos.checks.delivery import Delivered
 from chaos.checks.follows import check_follows
-from chaos.checks.old_measures import old_measures, over_budget
 from chaos.checks.posts import check_posts
 from chaos.checks.timelines import Finding
-from chaos.checks.waits import Client
-from chaos.history import Histories
-from chaos.plan import Plan
-from chaos.record import RunRecord
+from chaos.measures.costs import CheckedFault, Waits, measure
+from chaos.measures.old_measures import old_measures, over_budget
+from chaos.measures.waits import Client
+from chaos.records.history import Histories
+from chaos.records.plan import Plan
+from chaos.records.record import RunRecord
 
 
 class Word(StrEnum):

@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import ClassVar, TypeVar
 
-from chaos.cluster import ClusterView
-from chaos.remotes import Remotes
+from chaos.hosts.remotes import Remotes
+from chaos.hosts.status import ClusterView
 from tinysns.operators.status import MasterState, RouterState, SlaveState
 
 WRITE_SECONDS = 45.0  # how long a fault with `checks_writes` is prolonged at most

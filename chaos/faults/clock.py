@@ -8,7 +8,7 @@ from importlib.resources import files
 from typing import ClassVar
 
 from chaos.faults.lasting import FOLDER, Lasting, Place
-from chaos.inventory import InventoryHost
+from chaos.hosts.inventory import InventoryHost
 
 _MAY_SET_CLOCK = 25  # CAP_SYS_TIME, see capabilities(7)
 _DRIFTS = "sns-chaos-drifts"  # a systemd unit on the host

@@ -4,7 +4,7 @@ import shlex
 
 from chaos.faults.base import Target
 from chaos.faults.lasting import DO_SECONDS, Lasting, Place
-from chaos.inventory import InventoryHost
+from chaos.hosts.inventory import InventoryHost
 
 _SLOWER, _FILLER = "sns-chaos-slower", "sns-chaos-filler"  # systemd units on the host
 _MAX_INODES = 300_000  # a host can create this many in a few seconds

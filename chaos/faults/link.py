@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 from chaos.faults.base import Target
 from chaos.faults.lasting import Lasting, Place
-from chaos.inventory import InventoryHost
+from chaos.hosts.inventory import InventoryHost
 
 _TCP = 6  # `ip` knows the name only on hosts that have /etc/protocols
 

@@ -2,7 +2,7 @@
 
 from chaos.faults.base import Target
 from chaos.faults.lasting import DO_SECONDS, FOLDER, Lasting, Place
-from chaos.inventory import InventoryHost
+from chaos.hosts.inventory import InventoryHost
 
 _BEFORE = f"{FOLDER}/memory"  # lines: the number of killed processes, then the value and path of each setting
 

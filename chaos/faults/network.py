@@ -11,11 +11,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar
 
-from chaos.cluster import ClusterView
 from chaos.faults.base import Target, Victim, pick
 from chaos.faults.lasting import Lasting, Place
-from chaos.inventory import InventoryHost
-from chaos.remotes import Remotes
+from chaos.hosts.inventory import InventoryHost
+from chaos.hosts.remotes import Remotes
+from chaos.hosts.status import ClusterView
 from tinysns.local.cuts import Cuts
 
 _LOST_PERCENT = 10  # of the packets in each direction

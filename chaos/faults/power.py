@@ -9,8 +9,8 @@ import subprocess
 import time
 
 from chaos.faults.base import BaseFault, CannotInject, Injection, Target, Victim
-from chaos.inventory import InventoryHost
-from chaos.remotes import RemoteError, Remotes
+from chaos.hosts.inventory import InventoryHost
+from chaos.hosts.remotes import RemoteError, Remotes
 
 _SWITCH_SECONDS = 120.0  # until a host has booted
 

@@ -13,8 +13,6 @@ from importlib.resources import files
 from pathlib import Path
 from typing import ClassVar
 
-from chaos.ansible_cli import beside_python
-from chaos.cluster import ClusterView
 from chaos.faults.base import (
     WRITE_SECONDS,
     BaseFault,
@@ -27,7 +25,9 @@ from chaos.faults.base import (
     pick,
 )
 from chaos.faults.lasting import Lasting, Place
-from chaos.remotes import Remote, Remotes
+from chaos.hosts.ansible_cli import beside_python
+from chaos.hosts.remotes import Remote, Remotes
+from chaos.hosts.status import ClusterView
 from tinysns.domain import pace
 from tinysns.local import keeper
 

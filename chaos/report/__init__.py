@@ -24,7 +24,7 @@ and `t` its time in ns of the runner's monotonic clock (lines.py).
 Terms
 -----
 
-    downtime   from a kill until the probe's first later post is acknowledged, or has arrived (checks/downtime.py)
+    downtime   from a kill until the probe's first later post is acknowledged, or has arrived (measures/downtime.py)
     wait       from the start of any call or post until its answer or arrival
     gap        the time between two successes of one client, including its own interval
     sham       signal 0, sent just before each fault and measured like it
@@ -67,8 +67,8 @@ report.json
     revision, release         the commit of the runner, and the release of the service
     load, cores, idle_cores   the options that repeat the load; the runner's cores, and how many stayed idle
 
-These keys are for existing programs (checks/old_measures.py). They leave out course clients that were disconnected. For
-other faults than a kill, `probe_ms` adds up all slow posts, even if the fault has not caused them.
+These keys are for existing programs (measures/old_measures.py). They leave out course clients that were disconnected.
+For other faults than a kill, `probe_ms` adds up all slow posts, even if the fault has not caused them.
 
     probe_ms, longest_ms      summaries of downtimes and of longest waits, by fault and then by client
     sham_ms, control_ms       summaries of downtimes and of longest waits without a fault, by client
@@ -114,10 +114,10 @@ Each of `faults` has:
 import os
 from pathlib import Path
 
-from chaos import history
-from chaos.cannot_run import CannotRun
-from chaos.plan import read_plan
-from chaos.record import read_record
+from chaos.errors import CannotRun
+from chaos.records import history
+from chaos.records.plan import read_plan
+from chaos.records.record import read_record
 from chaos.report.contents import Run
 from chaos.report.html import write_html
 from chaos.report.json import write_json

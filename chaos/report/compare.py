@@ -8,9 +8,9 @@ from typing import Any
 from rich.console import Console
 from rich.table import Table
 
-from chaos.cannot_run import CannotRun
-from chaos.checks.bootstrap import Difference, Trend, difference
-from chaos.plan import fault_name
+from chaos.errors import CannotRun
+from chaos.measures.bootstrap import Difference, Trend, difference
+from chaos.records.plan import fault_name
 from chaos.report.json import VERSION
 
 _RATE, _BASELINE = "posts/s", "baseline, ms"

@@ -6,7 +6,7 @@ Three measures show what a client waits without a real fault. Each answers anoth
     no fault    How long do clients wait anyway? These are the longest waits before, between and after the faults.
     baseline    How fast can a failover be on this machine? The runner kills a bare server instead of a master.
 
-chaos/checks/downtime.py defines a wait and the downtime.
+chaos/measures/downtime.py defines a wait and the downtime.
 """
 
 from bisect import bisect_right
@@ -17,18 +17,18 @@ from pathlib import Path
 
 import numpy
 
-from chaos.capacity import LIGHTEST, RESERVE
-from chaos.checks.costs import CheckedFault
-from chaos.checks.downtime import NEVER, NS_PER_MS
-from chaos.checks.old_measures import OldMeasures, old_measures
-from chaos.checks.percentiles import Summary, summarise_many
 from chaos.checks.verdict import Verdict, check_run
-from chaos.checks.waits import ByClient, Client, deliveries
-from chaos.history import Histories
-from chaos.plan import Plan
-from chaos.record import RunRecord
+from chaos.measures.costs import CheckedFault
+from chaos.measures.downtime import NEVER, NS_PER_MS
+from chaos.measures.old_measures import OldMeasures, old_measures
+from chaos.measures.percentiles import Summary, summarise_many
+from chaos.measures.waits import ByClient, Client, deliveries
+from chaos.records.history import Histories
+from chaos.records.plan import Plan
+from chaos.records.record import RunRecord
 from chaos.report.leadership import Leadership, leaderships
 from chaos.report.rows import LEADER_KILLS, Row, rows
+from chaos.runner.capacity import LIGHTEST, RESERVE
 
 
 def duration(ms: float) -> str:

@@ -10,19 +10,19 @@ from pathlib import Path
 
 from markupsafe import Markup, escape
 
-from chaos.checks import recovery
-from chaos.checks.costs import CheckedFault
-from chaos.checks.waits import Client
 from chaos.faults import FAULTS
-from chaos.journal import JournalEntry
-from chaos.record import FaultRecord
+from chaos.measures import recovery
+from chaos.measures.costs import CheckedFault
+from chaos.measures.waits import Client
+from chaos.records.record import FaultRecord
+from chaos.records.streams import Slices
 from chaos.report import tables
 from chaos.report.contents import Run, duration
 from chaos.report.guarantees import checks
 from chaos.report.plots import COLOURS, timeline
 from chaos.report.rendering import render_parts
 from chaos.report.summary import summary
-from chaos.streams import Slices
+from chaos.runner.journals import JournalEntry
 
 _MAX_LINES = 60  # of the journals, for each fault
 _LONG_NS = 30_000_000_000  # of the journals, after a fault that did not end

@@ -4,10 +4,10 @@ import json
 from collections.abc import Sequence
 from dataclasses import asdict
 
-from chaos.checks import old_measures as old
-from chaos.checks.downtime import NS_PER_MS
 from chaos.checks.timelines import Finding
-from chaos.checks.waits import ByClient, Client
+from chaos.measures import old_measures as old
+from chaos.measures.downtime import NS_PER_MS
+from chaos.measures.waits import ByClient, Client
 from chaos.report.contents import Run
 from chaos.report.guarantees import checks
 from chaos.report.summary import summary

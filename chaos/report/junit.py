@@ -3,7 +3,7 @@
 from junitparser import Error, Failure, JUnitXml, Skipped, TestCase, TestSuite
 
 from chaos.checks.verdict import Word
-from chaos.checks.waits import Client
+from chaos.measures.waits import Client
 from chaos.report.contents import Run
 from chaos.report.guarantees import checks
 

@@ -4,8 +4,8 @@ from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from chaos.checks.phases import elections
-from chaos.record import FaultRecord, RunRecord
+from chaos.measures.phases import elections
+from chaos.records.record import FaultRecord, RunRecord
 
 _ENDS_AT_ONCE = ("kill", "kill-again", "minority", "pause", "power", "blackout")  # the leader does nothing after these
 

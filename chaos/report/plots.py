@@ -9,8 +9,8 @@ import numpy
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from chaos.checks.downtime import NEVER, NS_PER_MS, Wait
-from chaos.checks.waits import Client, acknowledgements, deliveries
+from chaos.measures.downtime import NEVER, NS_PER_MS, Wait
+from chaos.measures.waits import Client, acknowledgements, deliveries
 from chaos.report.contents import Run, duration
 
 COLOURS = {"available": "#c0392b", "standby": "#d68910", "reader": "#117a65", "slave": "#7d3c98", "router": "#2471a3"}

@@ -5,10 +5,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from statistics import median
 
-from chaos.checks.costs import CheckedFault, Waits
-from chaos.checks.recovery import Outcome
-from chaos.checks.waits import ByClient, Client
-from chaos.plan import fault_name
+from chaos.measures.costs import CheckedFault, Waits
+from chaos.measures.recovery import Outcome
+from chaos.measures.waits import ByClient, Client
+from chaos.records.plan import fault_name
 
 LEADER_KILLS = fault_name("kill", "available")
 NO_FAULT = "no fault"

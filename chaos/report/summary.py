@@ -3,13 +3,13 @@
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from chaos.checks.recovery import Outcome
 from chaos.checks.verdict import Word
-from chaos.checks.waits import Client
+from chaos.errors import RUNNER_FAILED
+from chaos.measures.recovery import Outcome
+from chaos.measures.waits import Client
 from chaos.report.contents import Run, duration
 from chaos.report.rows import LEADER_KILLS, NO_FAULT
 from chaos.report.tables import NAMES, PROBED, faults_of
-from chaos.trouble import RUNNER_FAILED
 
 _LOCAL = "The hosts were processes on one machine: Ansible and SSH were not used."
 # A wait stands out if a person notices it, and the first tables let the reader expect much less.

@@ -3,8 +3,8 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from chaos.checks.recovery import Outcome
-from chaos.checks.waits import Client
+from chaos.measures.recovery import Outcome
+from chaos.measures.waits import Client
 from chaos.report.rows import BASELINE, NO_FAULT, Row
 
 NAMES = {

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, TypeAlias
 
 import grpc
 
-from chaos.history import number_of, text_of
+from chaos.records.history import number_of, text_of
 from chaos.traffic.library_clients import SILENT_SECONDS
 from chaos.traffic.recorded_client import RecordedClient, cancel
 from tinysns.wire.csce438.sns_pb2 import Message, Reply, Request  # all families have the same messages

@@ -6,7 +6,7 @@ import resource
 import time
 from dataclasses import dataclass
 
-from chaos.history import RECEIPT, receipts_file
+from chaos.records.history import RECEIPT, receipts_file
 from chaos.traffic.library_clients import SILENT_SECONDS, LibraryUser, Pace, PacedWriter
 from chaos.traffic.recorded_client import cancel
 from tinysns.client import Client, Unreachable

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import grpc
 
-from chaos.history import READ_PAUSE_NS, Result, text_of
-from chaos.lines import Recorder
+from chaos.records.history import READ_PAUSE_NS, Result, text_of
+from chaos.records.lines import Recorder
 from chaos.traffic.recorded_client import RecordedClient, cancel
 from tinysns.client import Client, Definite, Limits, Session, SnsError, Unreachable
 from tinysns.domain.writes import Answer, Follow, Outcome, Post, Unfollow

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import itertools
 
-from chaos.history import text_of
+from chaos.records.history import text_of
 from chaos.traffic.library_clients import LibraryUser
 from tinysns.client import SnsError
 from tinysns.domain.writes import Post

@@ -9,11 +9,11 @@ from functools import partial
 from pathlib import Path
 from typing import Self, TypeVar
 
-from chaos.cannot_run import CannotRun
-from chaos.helpers import Helper
-from chaos.history import history_files, read_course, read_writer
+from chaos.errors import CannotRun
+from chaos.records.history import history_files, read_course, read_writer
 from chaos.traffic.course_clients import EVERY_MS, CourseClient, StoppedFollower
 from chaos.traffic.crowd import AUTHOR_PACE, CLIENTS_PER_PROCESS, CrowdAuthor, CrowdClients
+from chaos.traffic.helpers import Helper
 from chaos.traffic.library_clients import LiveFollower, Mixer, Pace, PacedWriter, Visitor, reread
 from chaos.traffic.probe import Probe
 from chaos.traffic.recorded_client import RecordedClient

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from chaos.helpers import give_up
-from chaos.lines import Field, Recorder
-from chaos.trouble import Trouble, cannot_write, is_disk_full
+from chaos.errors import Trouble, cannot_write, is_disk_full
+from chaos.records.lines import Field, Recorder
+from chaos.traffic.helpers import give_up
 from tinysns.client import SnsError
 from tinysns.runtime import tasks
 

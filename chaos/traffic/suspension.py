@@ -8,10 +8,10 @@ import signal
 import time
 from collections.abc import Callable, Sequence
 
-from chaos.cannot_run import CannotRun
-from chaos.helpers import Helper
-from chaos.history import StoppedFollowerHistory, read_stopped_follower, read_writer
+from chaos.errors import CannotRun
+from chaos.records.history import StoppedFollowerHistory, read_stopped_follower, read_writer
 from chaos.traffic.course_clients import StoppedFollower
+from chaos.traffic.helpers import Helper
 from chaos.traffic.processes import Traffic
 
 STOPPED_SECONDS = 45.0  # long enough to fill the follower's TCP buffer, and then to exceed the server's timeouts

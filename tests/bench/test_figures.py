@@ -19,7 +19,7 @@ from bench.figures.runs import MIN_FAULT_SECONDS
 from bench.peers.table import Plan
 from bench.results import Measure, Results, entries, single
 from chaos.faults import FAULTS
-from chaos.plan import read_plan
+from chaos.records.plan import read_plan
 from chaos.report import build
 from tests.chaos.factories import MS, append, write_run
 from tests.chaos.lasting_run import simulate_lasting

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from bench.scratch import start_empty
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 
 
 def test_the_folder_of_an_earlier_run_is_emptied(tmp_path: Path) -> None:

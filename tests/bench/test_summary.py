@@ -12,8 +12,8 @@ from bench.cluster.checked_traffic import check
 from bench.cluster.command import report
 from bench.results import Lost, Measure, Results, Sink, entries
 from bench.tables import overview
-from chaos.cannot_run import CannotRun
 from chaos.checks.delivery import check_delivery
+from chaos.errors import CannotRun
 from tests.chaos.factories import RECEIVERS, WRITERS, with_deliveries
 
 BASELINE = Measure("baseline_kill", "ms", [4.0, 5.0, 90.0])

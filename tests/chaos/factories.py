@@ -5,9 +5,9 @@ import json
 from pathlib import Path
 
 from chaos.faults import ProcessIdentity
-from chaos.history import Delivery, Histories, ReceiverHistory, Result, Write, WriterHistory, text_of
-from chaos.plan import Plan, Step
-from chaos.record import FaultRecord, RunRecord, StateDigest, WindowRecord
+from chaos.records.history import Delivery, Histories, ReceiverHistory, Result, Write, WriterHistory, text_of
+from chaos.records.plan import Plan, Step
+from chaos.records.record import FaultRecord, RunRecord, StateDigest, WindowRecord
 
 RUN = "r"
 MS = 1_000_000

@@ -6,9 +6,9 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
-from chaos.cluster import ClusterView
-from chaos.inventory import Inventory, InventoryHost
-from chaos.remotes import RemoteError
+from chaos.hosts.inventory import Inventory, InventoryHost
+from chaos.hosts.remotes import RemoteError
+from chaos.hosts.status import ClusterView
 from tinysns.operators.status import KnownMaster, MasterState, RouterState, SlaveState
 from tinysns.runtime.access import user_name
 

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
-from chaos.history import text_of
-from chaos.plan import Plan, Step
+from chaos.records.history import text_of
+from chaos.records.plan import Plan, Step
 from tests.chaos.factories import MS, RUN, S
 
 WINDOW_NS = 5 * S

@@ -77,7 +77,7 @@ def test_messages_and_comments_name_pages_and_sections_that_exist() -> None:
 @pytest.mark.git
 def test_the_reference_has_every_variable_that_a_user_can_set() -> None:
     """Such a variable is read with a fallback, but nothing sets it. Or a text tells the user to pass it with `-e`."""
-    text = sources("playbooks/*.yml", "roles/*.yml", "roles/*.j2", "chaos/inventory.py")
+    text = sources("playbooks/*.yml", "roles/*.yml", "roles/*.j2", "chaos/hosts/inventory.py")
     optional = set(re.findall(r"(?<![\w.])([a-z]+_\w+) *(?:\| *default\(|is (?:not )?(?:un)?defined)", text))
     defined = {*re.findall(r"(?m)^[ -]*(\w+):", text), *re.findall(r"(?:register: |vars: \{)(\w+)", text)}
     passed = set(re.findall(r" -e ([a-z]\w+)=", sources("*.md", "playbooks", "roles", "plugins", "src")))

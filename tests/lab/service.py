@@ -19,7 +19,7 @@ from typing import Self
 import msgspec
 from tinylab import settings, ssh
 
-from chaos.checks.downtime import longest_ns
+from chaos.measures.downtime import longest_ns
 from tests.lab.inside import Traffic
 from tinysns.operators.status import ClusterStatus, MasterState, RouterState, SlaveState
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from chaos.cannot_run import CannotRun
+from chaos.errors import CannotRun
 from chaos.faults import FAULTS, CannotInject, ProcessIdentity, Victim
-from chaos.inventory import Inventory, InventoryHost
-from chaos.remotes import ParamikoRemote, ProgramRemote, Remote, RemoteError, Remotes, open_remote
+from chaos.hosts.inventory import Inventory, InventoryHost
+from chaos.hosts.remotes import ParamikoRemote, ProgramRemote, Remote, RemoteError, Remotes, open_remote
 from tests.chaos.fake_hosts import HOSTS
 from tests.lab import own_lab
 

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from chaos.cluster import ClusterView
 from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, ProcessIdentity, Victim
 from chaos.faults.lasting import Place
-from chaos.inventory import Inventory, read_inventory
-from chaos.remotes import Remotes
+from chaos.hosts.inventory import Inventory, read_inventory
+from chaos.hosts.remotes import Remotes
+from chaos.hosts.status import ClusterView
 from chaos.waiting import retry
 from tests.lab import chaos_run
 from tests.lab.own_lab import Lab
@@ -123,7 +123,7 @@ def test_link_cuts_off_the_service_but_not_ssh_on_the_same_card(service: Service
 
 
 def test_a_run_needs_nothing_that_a_mac_lacks(disposable: Service, lab: Lab, tmp_path: Path) -> None:
-    like_mac = f"PYTHONPATH={REPOSITORY}/tests/chaos/like_mac"
+    like_mac = f"PYTHONPATH={REPOSITORY}/tests/chaos/runner/like_mac"
     plan = ("--faults", "kill:leader", "--windows", "1", "--window-seconds", "5")
     lab.run("exec", "env", like_mac, chaos_run.CHAOS, "run", *plan, "-o", str(tmp_path))
 

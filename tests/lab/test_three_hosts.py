@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from chaos.record import read_record
+from chaos.records.record import read_record
 from tests.ansible.playbook import REPOSITORY, Outcome, play
 from tests.ansible.specs import SET_ALONE, specifications
 from tests.lab import census, chaos_run

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 from typing import Any, cast
 
-from tests.chaos.browser import Page
+from tests.chaos.report.browser import Page
 
 _WAIT_SECONDS = 180
 

@@ -10,7 +10,7 @@ from contextlib import AsyncExitStack
 from typing import Any, TypeVar
 
 from chaos.checks.delivery import check_delivery
-from chaos.history import Delivery, ReceiverHistory, Result, Write, WriterHistory, number_of
+from chaos.records.history import Delivery, ReceiverHistory, Result, Write, WriterHistory, number_of
 from tinysns.client import Client, Limits, Session, TimelinePost
 from tinysns.client.waits import ignore_wait
 from tinysns.lessons.lines import Kind, Line

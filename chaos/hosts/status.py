@@ -1,0 +1,76 @@
+"""Asks the processes of the cluster for their status.
+
+`ClusterStatus.problems` alone defines a healthy cluster, so that chaos runs, benchmarks, playbooks and `sns status`
+agree.
+"""
+
+import asyncio
+import contextlib
+from dataclasses import dataclass
+
+import grpc
+
+from chaos.hosts.inventory import Inventory
+from chaos.waiting import NotYet, complete
+from tinysns.operators.status import ClusterStatus, Digest, MasterState, digest, master_state, router_state, slave_state
+from tinysns.rpc import calls
+from tinysns.rpc.channels import open_channel
+from tinysns.wire.v1 import router_pb2
+
+_ASK_SECONDS = 3.0  # as for `sns status`
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterView(ClusterStatus):
+    """The status of all processes of an inventory."""
+
+    @property
+    def available(self) -> MasterState | None:
+        """The leader with the newest term, if it serves."""
+        return max((m for m in self.masters if m.leads and m.serving), key=lambda m: m.term, default=None)
+
+    @property
+    def term(self) -> int:
+        """The newest term that a master reports."""
+        return max(master.term for master in self.masters)
+
+    def healthy(self) -> "ClusterView":
+        """Return this status. Raises NotYet if it has problems."""
+        if problems := self.problems():
+            raise NotYet("; ".join(problems))
+        return self
+
+    def restarts_since(self, before: "ClusterView") -> int:
+        """Count the masters that were restarted since `before`."""
+        return sum(now.pid != was.pid for was, now in zip(before.masters, self.masters, strict=True))
+
+
+def look(inventory: Inventory) -> ClusterView:
+    """Ask all processes for their status."""
+    return complete(observe(inventory))
+
+
+async def observe(inventory: Inventory) -> ClusterView:
+    """Ask all processes for their status, inside an event loop."""
+    masters, slaves, routers, backup_routers = await asyncio.gather(
+        asyncio.gather(*(master_state(host.master, name=host.name) for host in inventory.masters)),
+        asyncio.gather(*(slave_state(host.slave, host.name) for host in inventory.masters)),
+        asyncio.gather(*(router_state(host.router, name=host.name) for host in inventory.routers)),
+        asyncio.gather(*(router_state(host.router, name=host.name) for host in inventory.backup_routers)),
+    )
+    return ClusterView(tuple(routers), tuple(masters), tuple(slaves), tuple(backup_routers))
+
+
+async def digests(inventory: Inventory) -> dict[str, Digest]:
+    """Return a digest of the state of each master that answers, by host name."""
+    found = await asyncio.gather(*(digest(host.master) for host in inventory.masters), return_exceptions=True)
+    return {host.name: one for host, one in zip(inventory.masters, found, strict=True) if isinstance(one, Digest)}
+
+
+async def routing_policy(inventory: Inventory) -> str:
+    """Return the policy of the first router that answers, `available` or `balanced`; empty if none does."""
+    for address in inventory.router_addresses:
+        with contextlib.suppress(grpc.aio.AioRpcError):  # no answer: ask the next one
+            async with open_channel(address) as channel:
+                return (await calls.route(channel)(router_pb2.RouteRequest(), timeout=_ASK_SECONDS)).policy
+    return ""

@@ -1,0 +1,1 @@
+"""Writes and reads the files of a run. The checks, the measures and the report know nothing else."""

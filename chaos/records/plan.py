@@ -1,0 +1,109 @@
+"""Plans which fault is injected in which window, and when: from a seed, or from the file of an earlier run."""
+
+import itertools
+import json
+import random
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field, replace
+from pathlib import Path
+
+import msgspec
+
+from chaos.errors import CannotRun
+
+# Every second one is a kill of the leader, because clients notice that most.
+KILLS = tuple(("kill", target) for target in ("available", "standby", "available", "slave", "available", "router"))
+LASTS = 0.25
+# Programs and stored runs depend on the names on the left, so files and the registry of faults have them.
+_PLAIN_KINDS = {"deaf": "drop-incoming", "mute": "drop-outgoing", "narrow": "throttle"}
+_STORED_KINDS = {plain: stored for stored, plain in _PLAIN_KINDS.items()}
+
+
+def kind_name(kind: str) -> str:
+    """Return a kind of fault as people read it."""
+    return _PLAIN_KINDS.get(kind, kind)
+
+
+def stored_kind(name: str) -> str:
+    """Return a kind of fault as files and the registry of faults have it."""
+    return _STORED_KINDS.get(name, name)
+
+
+def target_name(target: str) -> str:
+    """Return a target as people read it. Files and options also have the assignment's name for the leader."""
+    return "leader" if target == "available" else target
+
+
+def stored_target(name: str) -> str:
+    """Return a target as files and the registry of faults have it."""
+    return "available" if name == "leader" else name
+
+
+def fault_name(kind: str, target: str) -> str:
+    """Return a fault as people read it, such as "kill of leader"."""
+    return f"{kind_name(kind)} of {target_name(target)}"
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """The fault of one window. `offset`: the part of the window before it. `choice` (0 to 1) selects the target."""
+
+    kind: str
+    target: str
+    offset: float
+    choice: float
+    lasts: float = LASTS  # the part of the window after which a lasting fault is undone
+
+    def __str__(self) -> str:
+        return fault_name(self.kind, self.target)
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    """The windows of a run, one fault each."""
+
+    seed: int
+    window_seconds: float
+    steps: tuple[Step, ...]
+    budgets_ms: Mapping[str, float] = field(default_factory=dict)  # longest allowed wait of clients, by kind of fault
+
+    def to_json(self) -> str:
+        return json.dumps(asdict(self), indent=1)
+
+
+def make_plan(seed: int, windows: int, window_seconds: float, faults: Sequence[tuple[str, str]] = KILLS) -> Plan:
+    """Repeat the list of faults until each window has one. The seed decides their order and times."""
+    chance = random.Random(seed)
+    order = list(itertools.islice(itertools.cycle(faults), windows))
+    chance.shuffle(order)
+    steps = (Step(*fault, round(chance.uniform(0.2, 0.4), 4), round(chance.random(), 6)) for fault in order)
+    return Plan(seed, window_seconds, tuple(steps))
+
+
+def make_rounds(seed: int, rounds: int, window_seconds: float, faults: Sequence[tuple[str, str]]) -> Plan:
+    """Inject each kind of fault once in each round, with its targets in turn.
+
+    A run that is stopped after the first round has then tested every kind.
+    """
+    kinds: dict[str, list[tuple[str, str]]] = {}
+    for name in faults:
+        kinds.setdefault(name[0], []).append(name)
+    steps: list[Step] = []
+    for n in range(rounds):
+        of_round = [names[n % len(names)] for names in kinds.values()]
+        steps += make_plan(seed + n, len(kinds), window_seconds, of_round).steps
+    return Plan(seed, window_seconds, tuple(steps))
+
+
+def read_plan(path: Path) -> Plan:
+    """Read a plan.json, or the plan in the report.json of an earlier run. Raises CannotRun."""
+    try:
+        found = json.loads(path.read_text())
+        plan = msgspec.convert(found.get("plan", found), Plan)
+        steps = (replace(step, kind=stored_kind(step.kind), target=stored_target(step.target)) for step in plan.steps)
+        budgets_ms = {stored_kind(kind): ms for kind, ms in plan.budgets_ms.items()}
+        return replace(plan, steps=tuple(steps), budgets_ms=budgets_ms)
+    except OSError as e:
+        raise CannotRun(f"cannot read the plan {path}: {e.strerror}") from e
+    except (ValueError, AttributeError) as e:
+        raise CannotRun(f"{path} is not a plan: {e}; use the plan.json or report.json of an earlier run") from e

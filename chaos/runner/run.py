@@ -1,0 +1,197 @@
+"""Runs a plan: starts the clients, injects one fault in each window, stops the clients, and reads everything again.
+
+The verdict comes later, from the files.
+"""
+
+import contextlib
+import shlex
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from pathlib import Path
+
+from chaos.errors import RUNNER_FAILED, CannotRun, Trouble, cannot_write, is_disk_full
+from chaos.hosts.inventory import Inventory
+from chaos.hosts.remotes import Remotes
+from chaos.hosts.status import digests, look, routing_policy
+from chaos.records.plan import Plan
+from chaos.records.record import RunRecorder
+from chaos.runner.activity import Activity
+from chaos.runner.baseline import Baseline
+from chaos.runner.capacity import IdleMeter
+from chaos.runner.early_stop import EarlyStop
+from chaos.runner.journals import fetch_journals, read_cursors
+from chaos.runner.preflight import check_healthy
+from chaos.runner.window import HEALTHY_SECONDS, FaultWindow
+from chaos.traffic.helpers import Watch
+from chaos.traffic.processes import Load, Traffic
+from chaos.traffic.suspension import Suspension
+from chaos.waiting import NotYet, complete, retry
+from tinysns.operators.status import Digest
+
+RECOVER_SECONDS = 120.0  # by default
+_COMPARE_SECONDS = 60.0
+
+OnProgress = Callable[[str], None]
+
+
+@dataclass(frozen=True, slots=True)
+class Options:
+    plan: Plan
+    load: Load
+    recover_seconds: float
+    left_out: Sequence[str]  # a sentence for each fault that the hosts do not support
+
+
+def new_folder(parent: Path) -> Path:
+    """Create an empty run directory, named after the time. Raises CannotRun."""
+    folder = parent / datetime.now().strftime("%Y%m%d-%H%M%S")
+    try:
+        folder.mkdir(parents=True)
+    except OSError as e:
+        raise CannotRun(f"cannot make the run directory {folder}: {e.strerror}; choose another --output") from e
+    return folder
+
+
+def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgress) -> None:
+    """Run a plan, and write all records to `folder`. Hold the lock of a cluster that others can use.
+
+    An interrupt ends the run in order. Trouble ends it as soon as its fault is undone. Raises CannotRun.
+    """
+    plan, inventory = options.plan, remotes.inventory
+    with contextlib.ExitStack() as stack:
+        check_healthy(inventory, HEALTHY_SECONDS)
+        name = f"chaos-{folder.name}"
+        masters = [host.master for host in inventory.masters]
+        recorder = stack.enter_context(_recording(folder))
+        bare = stack.enter_context(Baseline())
+        load = replace(options.load, probe=True)
+        traffic = stack.enter_context(Traffic(folder, name, inventory.router_addresses, load, masters=masters))
+        _write_start(recorder, inventory, name)
+        for sentence in options.left_out:
+            recorder.write("left out", sentence=sentence)
+        (folder / "plan.json").write_text(plan.to_json() + "\n")
+        on_progress(f"clients: {options.load}; records in {folder}")
+        traffic.prepare()
+        cursors = read_cursors(remotes)
+        for client in traffic.clients:
+            recorder.write("client", name=client)
+        recorder.write("traffic")
+        traffic.start()
+        began_ns = time.monotonic_ns()
+        bare.begin()
+        shared = (plan, options.recover_seconds, remotes, recorder, bare, Activity(folder, len(masters)))
+        steps = enumerate(plan.steps, 1)
+        watch = Watch(lambda: (*traffic.clients.values(), *bare.helpers))
+        windows = (FaultWindow(n, step, *shared, traffic, on_progress, watch) for n, step in steps)
+        routers = inventory.router_addresses if options.load.stopped_follower else ()
+        suspension, meter = Suspension(traffic, routers, on_progress), IdleMeter()
+        if why := _run_windows(windows, EarlyStop(folder, plan.budgets_ms), suspension):
+            recorder.write("problem", sentence=f"the run ended early: {why}")
+            on_progress(f"the run ends early: {why}")
+        recorder.write("traffic over", load=str(options.load), cores=meter.cores, idle_cores=meter.idle_cores())
+        suspension.finish()
+        finish(inventory, traffic, recorder, on_progress)
+        for problem in fetch_journals(remotes, began_ns, cursors, folder):
+            on_progress(problem)
+
+
+@contextlib.contextmanager
+def _recording(folder: Path) -> Iterator[RunRecorder]:
+    """Yield the recorder of a run. If the block ends in trouble, record that, if the disk still has room."""
+    with contextlib.closing(RunRecorder(folder)) as recorder:
+        try:
+            yield recorder
+        except Trouble as e:
+            with contextlib.suppress(Trouble):
+                recorder.write("problem", sentence=f"{RUNNER_FAILED}: {e}")
+            raise
+        except OSError as e:
+            if is_disk_full(e):
+                raise cannot_write(e.filename or folder, e) from e
+            raise
+
+
+def _run_windows(windows: Iterable[FaultWindow], early_stop: EarlyStop, suspension: Suspension) -> str:
+    """Run the windows. Return "", or why the run ended early. Raises Trouble."""
+    try:
+        for window in windows:
+            suspension.before_window(window.seconds_left)
+            if why := early_stop.why_stop(window.run()):
+                return why
+    except NotYet as e:
+        return f"the cluster was still unhealthy {e}"
+    except Trouble:
+        raise
+    except CannotRun as e:
+        return str(e)
+    except KeyboardInterrupt:
+        return "it was interrupted"
+    return ""
+
+
+def _write_start(recorder: RunRecorder, inventory: Inventory, name: str) -> None:
+    available = look(inventory).available
+    recorder.write(
+        "started",
+        run=name,
+        started=datetime.now().astimezone().isoformat(timespec="seconds"),
+        inventory=str(inventory.path),
+        access=shlex.join(inventory.options),
+        local=inventory.is_playground,
+        hosts=len(inventory.hosts),
+        masters=" ".join(host.name for host in inventory.masters),
+        doors=" ".join(f"{host.router}={host.name}" for host in (*inventory.routers, *inventory.backup_routers)),
+        policy=complete(routing_policy(inventory)),
+        revision=revision(),
+        release=available.release if available else "",
+        command=shlex.join(("sns-chaos", *sys.argv[1:])),
+    )
+
+
+def revision() -> str:
+    """Return the Git commit of this clone, with "-dirty" if more than docs have changed; empty without a clone."""
+
+    def git(*words: str) -> str:
+        return subprocess.run(("git", *words), capture_output=True, text=True).stdout.strip()
+
+    try:
+        changed = git("status", "--porcelain", "--untracked-files=no", "--", ":/", ":/!docs", ":/!*.md")
+        return git("rev-parse", "--short", "HEAD") + ("-dirty" if changed else "")
+    except OSError:
+        return ""  # no git; the id of the release still shows what was tested
+
+
+def finish(inventory: Inventory, traffic: Traffic, recorder: RunRecorder, on_progress: OnProgress) -> None:
+    """Stop the clients, then read the whole timeline from each master and compare their states."""
+    on_progress("stopping the clients")
+    problems = traffic.finish()
+    for host in inventory.masters:
+        on_progress(f"reading the whole timeline from {host.name}")
+        if problem := traffic.reread(host.name, host.master):
+            problems.append(problem)
+        else:
+            recorder.write("reread", host=host.name)
+    problems += traffic.reread_mixers(inventory.masters[-1].master)
+    _compare_states(inventory, recorder)
+    for problem in problems:
+        recorder.write("problem", sentence=problem)
+    recorder.write("finished")
+
+
+def _compare_states(inventory: Inventory, recorder: RunRecorder) -> None:
+    """Record a checksum of each master's state, if possible at the same log index."""
+    found: dict[str, Digest] = {}
+
+    def attempt() -> None:
+        found.update(complete(digests(inventory)))
+        if len({one.applied_index for one in found.values()}) != 1:
+            raise NotYet("the masters are at different log indexes")
+
+    with contextlib.suppress(NotYet):  # the verdict reports it
+        retry(attempt, _COMPARE_SECONDS)
+    for host, one in found.items():
+        recorder.write("digest", host=host, applied_index=one.applied_index, sha256=one.sha256)

@@ -1,0 +1,249 @@
+"""Runs one window: a sham, a fault, its undoing, and the wait until the cluster is healthy again.
+
+From before the sham until a second after the fault, the runner asks no process for its status. That would take CPU time
+from the clients that it measures.
+
+Every wait also watches the processes of the runner (`Trouble`). An injection and an undoing always run to their end.
+"""
+
+import contextlib
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+
+from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, Unfinished, Victim
+from chaos.faults.base import WRITE_SECONDS
+from chaos.faults.signals import sham
+from chaos.hosts.clock import HostClock, read_clock
+from chaos.hosts.remotes import RemoteError, Remotes
+from chaos.hosts.status import ClusterView, look
+from chaos.records.plan import Plan, Step, kind_name
+from chaos.records.record import FaultRecord, RunRecorder
+from chaos.runner.activity import Activity
+from chaos.runner.baseline import KILL_SECONDS, Baseline
+from chaos.traffic.helpers import Watch
+from chaos.traffic.processes import Traffic
+from chaos.waiting import NotYet, retry
+
+_LEAD_SECONDS = 0.8  # about the time for the choice of a target and for the sham
+_SETTLE_SECONDS = 0.2  # between the last status call and the sham; the probe changes its pace in this time
+_QUIET_SECONDS = 1.0  # between the fault and the next status call
+HEALTHY_SECONDS = 120.0  # the longest wait for a healthy cluster before a fault
+_UNDO_SECONDS = 15.0  # for the runner to undo a fault; after that, the host does it, if it has power
+_LONG_SECONDS = 5.0  # a recovery that takes longer is printed with its last obstacle
+_ACTIVITY_SECONDS = 15.0  # of `Baseline.clock`: the longest extension of a window whose clients have done too little
+_BASELINE_KILLS = 5  # kills of the baseline server in a run
+
+
+@dataclass(slots=True)
+class FaultWindow:
+    """One window of a run, which takes at least `plan.window_seconds`."""
+
+    number: int
+    step: Step
+    plan: Plan
+    recover_seconds: float  # of `Baseline.clock`; a later recovery counts as none
+    remotes: Remotes
+    recorder: RunRecorder
+    bare: Baseline
+    activity: Activity
+    traffic: Traffic
+    on_progress: Callable[[str], None]
+    watch: Watch = field(default_factory=Watch)
+
+    @property
+    def seconds_left(self) -> float:
+        """The planned time of this window and all later ones."""
+        return (len(self.plan.steps) - self.number + 1) * self.plan.window_seconds
+
+    def run(self) -> FaultRecord:
+        """Run the window, and return its fault. Raises Trouble, or NotYet if the cluster is unhealthy at first."""
+        begin, begin_ns, seconds = time.monotonic(), time.monotonic_ns(), self.plan.window_seconds
+        self.recorder.write("window", number=self.number)
+        recorded_ns = time.monotonic_ns()
+        self.bare.forget_calls()
+        retry(lambda: self._look().healthy(), HEALTHY_SECONDS, clock=self.bare.clock)
+        try:
+            fault = self._inject(begin + seconds * self.step.offset)
+        except (CannotInject, RemoteError, NotYet) as e:
+            fault = FaultRecord(self.number, self.step.kind, self.step.target, problem=str(e))
+        now_ns = time.monotonic_ns()
+        fault = replace(
+            fault,
+            bare_ms=self.bare.longest_wait_ms(fault.asked_ns or begin_ns, fault.recovered_ns or now_ns),
+            pace=self.bare.pace(begin_ns, now_ns),
+        )
+        self.watch.check()  # without its clients, a cluster can look as if it had failed
+        self.recorder.fault(fault)
+        self.on_progress(self._line(fault))
+        if self.bare.kills < _BASELINE_KILLS and (
+            not self.bare.kills or time.monotonic() + KILL_SECONDS < begin + seconds
+        ):
+            killed = self.bare.kill()
+            self.recorder.write("floor", ms=killed.gap_ms, downtime_ms=killed.downtime_ms)
+        self.watch.sleep(begin + seconds - time.monotonic())
+        if not fault.problem:
+            self._wait_for_activity(recorded_ns, fault)
+        self.recorder.write("window over", number=self.number)
+        return fault
+
+    def _wait_for_activity(self, since_ns: int, fault: FaultRecord) -> None:
+        """Wait for the clients, so that the next fault inherits no wait and no broken connection from this one."""
+        is_last = self.number == len(self.plan.steps)
+        # After a cut, course clients wait for TCP, whose back-off has grown with the length of the cut.
+        back_off_seconds = 2 * max(0, fault.healed_ns - fault.asked_ns) / 1e9
+
+        def attempt() -> None:
+            self.watch.check()
+            if missing := self.activity.missing(since_ns, is_last) or self.activity.silent(fault.recovered_ns):
+                raise NotYet(missing)
+
+        with contextlib.suppress(NotYet):  # the verdict reports it
+            retry(attempt, _ACTIVITY_SECONDS + back_off_seconds, clock=self.bare.clock)
+
+    def _inject(self, at: float) -> FaultRecord:
+        fault = FAULTS[self.step.kind, self.step.target]
+        self.watch.sleep(at - _LEAD_SECONDS - time.monotonic())
+        # On a busy machine, a healthy master may answer too late.
+        victim = retry(
+            lambda: fault.choose(self._look(), self.step.choice), HEALTHY_SECONDS, CannotInject, self.bare.clock
+        )
+        clock = read_clock(self.remotes[victim.host])
+        self.traffic.set_probe_quick(True)
+        try:
+            self.watch.sleep(_SETTLE_SECONDS)
+            control = sham(self.remotes, fault.target, victim)
+            self.watch.check()
+            asked_ns = time.monotonic_ns()
+            record = self._inject_and_undo(fault, victim, clock, control)
+            self.traffic.set_probe_quick(not record.is_instant)
+            self.watch.sleep(_QUIET_SECONDS)
+        except Unfinished as e:
+            done_ns = time.monotonic_ns()
+            try:
+                retry(lambda: self._look().healthy(), self.recover_seconds, clock=self.bare.clock)
+            except NotYet as unhealthy:  # the service has failed, not the runner
+                record = self._record(fault, victim, Injection(asked_ns, done_ns, "", ""))
+                return replace(record, problem=f"{e}; {unhealthy}")
+            raise
+        finally:
+            self.traffic.set_probe_quick(False)
+        return self._wait_for_recovery(fault, victim, record)
+
+    def _wait_for_recovery(self, fault: BaseFault, victim: Victim, record: FaultRecord) -> FaultRecord:
+        goal, waited_for = 0, ""  # goal: what the leader had applied when the target was back
+
+        def recovered() -> ClusterView:
+            nonlocal goal, waited_for
+            cluster = self._look()
+            if not (missing := fault.missing(cluster, victim)):
+                goal = goal or (cluster.available.applied_index if cluster.available else 0)
+                missing = _not_caught_up(cluster, goal)
+            if missing:
+                waited_for = missing
+                raise NotYet(missing)
+            return cluster
+
+        try:
+            cluster = retry(recovered, self.recover_seconds, clock=self.bare.clock)
+        except NotYet as e:
+            return replace(record, problem=str(e))
+        return replace(
+            record,
+            recovered_ns=time.monotonic_ns(),
+            after=fault.after(cluster, victim),
+            waited_for=waited_for,
+            problem=record.problem or fault.harm(cluster, victim),
+        )
+
+    def _inject_and_undo(self, fault: BaseFault, victim: Victim, clock: HostClock, control: Injection) -> FaultRecord:
+        """Inject the fault, let it last, and undo it even if something fails in between."""
+        seconds = self.plan.window_seconds * self.step.lasts if fault.lasts else 0.0
+        try:
+            injection = fault.inject(self.remotes, victim, seconds + _UNDO_SECONDS)
+            sham_ns, sham_error_ns = _instant(clock, control)
+            signal_ns, error_ns = _instant(clock, injection) if fault.runs_on_host else (injection.asked_ns, 0)
+            record = self._record(fault, victim, injection)
+            record = replace(record, signal_ns=signal_ns, sham_ns=sham_ns, clock_error_ns=max(error_ns, sham_error_ns))
+            self.recorder.fault(record)
+            self.traffic.post_to_crowd()
+            self.watch.sleep(seconds)
+            if fault.checks_writes:
+                record = replace(record, problem=self._no_writes())
+        finally:
+            evidence = self._revert(fault, victim) if fault.lasts else ""
+        if not fault.lasts:
+            return record
+        return replace(record, healed_ns=time.monotonic_ns(), evidence=evidence or record.evidence)
+
+    def _no_writes(self) -> str:
+        """Wait until a leader commits a new entry. Return "", or that none has."""
+        first_index = 0
+
+        def committed() -> None:
+            nonlocal first_index
+            if (leader := self._look().available) is None:
+                raise NotYet("no master leads")
+            first_index = first_index or leader.commit_index
+            if leader.commit_index <= first_index:
+                raise NotYet(f"the leader {leader.name} commits nothing")
+
+        try:
+            retry(committed, WRITE_SECONDS)
+        except NotYet as e:
+            return f"writes stopped although a quorum was up, {e}"
+        return ""
+
+    def _record(self, fault: BaseFault, victim: Victim, injection: Injection) -> FaultRecord:
+        return FaultRecord(
+            window=self.number,
+            kind=fault.kind,
+            target=fault.target,
+            host=victim.host,
+            others=" ".join(victim.together_with),
+            asked_ns=injection.asked_ns,
+            done_ns=injection.done_ns,
+            host_clock=injection.host_clock,
+            before=victim.before,
+            evidence=injection.evidence,
+        )
+
+    def _revert(self, fault: BaseFault, victim: Victim) -> str:
+        """Undo the fault, and return the host's evidence. If that fails, record it, but do not blame the service."""
+        try:
+            return retry(lambda: fault.revert(self.remotes, victim), _UNDO_SECONDS, RemoteError)
+        except NotYet as e:
+            sentence = f"window {self.number}: the runner could not undo the fault {kind_name(fault.kind)} {e}"
+            try:
+                self.recorder.write("problem", sentence=sentence)
+            finally:
+                self.on_progress(sentence)
+            return ""
+
+    def _look(self) -> ClusterView:
+        self.watch.check()
+        cluster = look(self.remotes.inventory)
+        self.recorder.leaders(cluster)
+        return cluster
+
+    def _line(self, fault: FaultRecord) -> str:
+        where = f"window {self.number} of {len(self.plan.steps)}: {fault.label}"
+        if not fault.asked_ns:
+            return f"{where} was not injected: {fault.problem}"
+        where += f" on {' and '.join((fault.host, *fault.others.split()))}"
+        if fault.problem:
+            return f"{where}, {fault.problem}"
+        seconds = (fault.recovered_ns - (fault.healed_ns or fault.done_ns)) / 1e9
+        pids = f"pid {fault.before.pid} -> {fault.after.pid}, " if fault.after.pid != fault.before.pid else ""
+        last = f" (last problem: {fault.waited_for})" if seconds > _LONG_SECONDS else ""
+        return f"{where}, {pids}healthy after {seconds:.1f} s{last}"
+
+
+def _instant(clock: HostClock, injection: Injection) -> tuple[int, int]:
+    return clock.instant(injection.host_clock, injection.asked_ns, injection.done_ns)
+
+
+def _not_caught_up(cluster: ClusterView, goal: int) -> str:
+    if behind := [master.name for master in cluster.masters if master.applied_index < goal]:
+        return f"the masters of {', '.join(behind)} have not caught up"
+    return "" if goal else "no master leads"

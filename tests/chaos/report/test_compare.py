@@ -1,0 +1,69 @@
+"""Two runs of the same differ by noise, and what really changed is told from it."""
+
+import json
+import random
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from chaos.cli import cli
+from chaos.measures.bootstrap import Trend, difference
+from chaos.report.json import VERSION
+
+pytestmark = pytest.mark.seconds
+
+
+def waits(seed: int, factor: float = 1.0, count: int = 12) -> list[float]:
+    """As failovers have them, in ms."""
+    chance = random.Random(seed)
+    return [factor * chance.lognormvariate(3, 0.4) for _ in range(count)]
+
+
+def test_equal_sides_hardly_ever_differ() -> None:
+    found = [difference(waits(seed), waits(seed + 1000)).change for seed in range(100)]
+    assert found.count(Trend.NOISE) >= 95
+
+
+def test_three_times_as_long_is_worse_and_the_other_way_round_better() -> None:
+    assert difference(waits(1), waits(2, 3)).change is Trend.WORSE
+    assert difference(waits(1, 3), waits(2)).change is Trend.BETTER
+    assert difference(waits(1), waits(2, 3), more_is_better=True).change is Trend.BETTER
+
+
+def test_four_values_are_too_few_to_compare() -> None:
+    assert difference(waits(1, count=4), waits(2, 9)).change is Trend.TOO_FEW
+
+
+def report(path: Path, factor: float) -> str:
+    """Return the result of a run with twelve kills."""
+    faults = [
+        {
+            "kind": "kill",
+            "target": "available",
+            "downtime_ms": {"writes": write, "timeline": timeline},
+            "posts_per_second": 600.0 + n,
+            "calm_ms": 5.0 + n / 10,
+            "bare_ms": None,
+        }
+        for n, (write, timeline) in enumerate(zip(waits(1, factor), waits(2), strict=True))
+    ]
+    path.write_text(json.dumps({"version": VERSION, "faults": faults}))
+    return str(path)
+
+
+def test_the_table_and_the_exit_status_show_a_regression(tmp_path: Path) -> None:
+    one, slower = report(tmp_path / "one.json", 1), report(tmp_path / "slower.json", 4)
+    found = CliRunner().invoke(cli, ["compare", one, slower])
+    writes, timelines = (line.rstrip() for line in found.output.splitlines() if "kill of leader" in line)
+    assert writes.endswith("worse")
+    assert timelines.endswith("no more than noise")
+    assert found.exit_code == 2
+    assert CliRunner().invoke(cli, ["compare", slower, one]).exit_code == 0
+
+
+def test_a_file_that_is_not_a_report_is_refused(tmp_path: Path) -> None:
+    with pytest.raises(Exception, match=r"`sns-chaos report .*` makes it"):
+        CliRunner().invoke(
+            cli, ["compare", str(tmp_path), str(tmp_path)], catch_exceptions=False, standalone_mode=False
+        )
