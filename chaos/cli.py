@@ -21,18 +21,18 @@ from chaos.faults import FAULTS
 from chaos.hosts.inventory import read_inventory
 from chaos.hosts.local_inventory import read_playground
 from chaos.hosts.remotes import Remotes
-from chaos.records.plan import Plan, kind_name, make_plan, make_rounds, read_plan, target_name
+from chaos.records.kinds import kind_name, target_name
+from chaos.records.load import RESERVE, Load, Pace
+from chaos.records.plan import Plan, make_plan, make_rounds, read_plan
 from chaos.records.record import read_record
 from chaos.report import build, publish
 from chaos.report.compare import compare, got_worse, read_report, show_comparison
 from chaos.report.console import show
-from chaos.runner.capacity import RESERVE, IdleMeter, choose_load
+from chaos.runner.capacity import IdleMeter, choose_load
 from chaos.runner.lock import ClusterLock, stop
 from chaos.runner.preflight import check_plan, choose_addresses, read_budgets, read_faults, split_by_support
 from chaos.runner.run import RECOVER_SECONDS, Options, new_folder, run
 from chaos.traffic.course_clients import FAMILIES, is_served
-from chaos.traffic.library_clients import Pace
-from chaos.traffic.processes import Load
 
 EXIT = {Word.PASS: 0, Word.FAIL: 1, Word.TOO_SLOW: 2, Word.NO_VERDICT: 3}
 _WINDOWS = 12
@@ -206,7 +206,7 @@ def faults_command() -> None:
         table.add_column(heading)
     for kind in dict.fromkeys(kind for kind, _ in FAULTS):
         faults = [fault for fault in FAULTS.values() if fault.kind == kind]
-        table.add_row(kind_name(kind), " ".join(target_name(fault.target) for fault in faults), type(faults[0]).__doc__)
+        table.add_row(kind_name(kind), " ".join(target_name(fault.target) for fault in faults), faults[0].description)
     ReportConsole().print(table)
 
 

@@ -12,8 +12,8 @@ from chaos.records.history import (
     Histories,
     read_histories,
 )
-from chaos.traffic.library_clients import Pace
-from chaos.traffic.processes import Load, Traffic
+from chaos.records.load import Load, Pace
+from chaos.traffic.processes import Traffic
 
 
 class BenchTraffic(Traffic):

@@ -16,16 +16,16 @@ from bench.measured import Local
 from bench.results import Lost
 from chaos.checks.verdict import Word
 from chaos.errors import CannotRun
-from chaos.faults import Target
 from chaos.measures.downtime import NS_PER_MS, longest_ns
 from chaos.measures.waits import ByClient, Client
 from chaos.records.history import read_histories
+from chaos.records.kinds import Target
+from chaos.records.load import Load
 from chaos.records.plan import make_plan
 from chaos.records.record import read_record
 from chaos.report.contents import Run
 from chaos.runner.run import RECOVER_SECONDS, Options, new_folder, run
 from chaos.traffic.helpers import Helper
-from chaos.traffic.processes import Load
 from tests.signpost import Signpost
 
 _EVERY_MS = 5.0

@@ -6,8 +6,7 @@ from bench import accounting
 from bench.cluster.checked_traffic import one_author, posting
 from bench.cluster.context import BenchContext
 from bench.measured import is_master, of_masters
-from chaos.traffic.library_clients import Pace
-from chaos.traffic.processes import Load
+from chaos.records.load import Load, Pace
 
 _WARM_SECONDS = 1.5  # for connections and caches, before the measured time
 _FSYNC_SECONDS = 2.0

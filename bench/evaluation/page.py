@@ -8,16 +8,14 @@ from pathlib import Path
 from bench.checkout import ROOT
 from bench.results import Measure, Results, entries
 from bench.tables import of_report
-from chaos.faults import Target
 from chaos.measures.percentiles import summarise
 from chaos.records.history import Histories
-from chaos.records.plan import target_name
+from chaos.records.kinds import Target, target_name
+from chaos.records.load import Load, Pace
 from chaos.report.contents import Run
 from chaos.report.plots import COLOURS, new_figure
 from chaos.report.rendering import render_page
 from chaos.report.tables import downtimes
-from chaos.traffic.library_clients import Pace
-from chaos.traffic.processes import Load
 
 PAGE, PICTURE, MEASURES = "evaluation.md", "evaluation-timeline.svg", "evaluation.json"
 RECORDS = Path("build/evaluation")  # `latest` there is the chaos run, with its report

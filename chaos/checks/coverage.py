@@ -6,7 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from chaos.checks.agreement import compared
 from chaos.records.history import Histories, Result
-from chaos.records.plan import Plan, target_name
+from chaos.records.kinds import target_name
+from chaos.records.plan import Plan
 from chaos.records.record import RunRecord
 
 MIN_POSTS = 10  # in each second without downtime, at the full pace of the machine

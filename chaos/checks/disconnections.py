@@ -5,8 +5,8 @@ A fault of another process on the router's host explains nothing.
 
 from collections.abc import Iterator
 
-from chaos.faults import FAULTS, Target
 from chaos.records.history import CourseTimeline
+from chaos.records.kinds import Target, kind_of
 from chaos.records.record import FaultRecord, RunRecord
 
 _KEEPALIVE_NS = 60 * 10**9  # a router ends the timeline of a client without a network within this time
@@ -37,10 +37,8 @@ def _faults_of_router(record: RunRecord, address: str) -> Iterator[FaultRecord]:
     """Yield the faults that may disconnect the clients of this router or backup router."""
     owner = Target.ROUTER if address == next(iter(record.doors), "") else Target.SLAVE
     for fault in record.faults:
-        if fault.asked_ns and record.doors.get(address) in (fault.host, *fault.others.split()):
-            known = FAULTS.get((fault.kind, fault.target))  # None: the run had a fault that this checkout lacks
-            if known is None or known.disconnects(owner):
-                yield fault
+        if fault.asked_ns and fault.reaches(kind_of(fault.kind).disconnects, record.doors.get(address, ""), owner):
+            yield fault
 
 
 def _noticed_by_ns(fault: FaultRecord, timeline: CourseTimeline) -> int:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from chaos.faults.base import BaseFault, CannotInject, Injection, ProcessIdentity, Target, Unfinished, Victim
+from chaos.faults.base import BaseFault, CannotInject, Injection, Unfinished, Victim
 from chaos.faults.clock import Clock, ClockBehind, ClockDrift
 from chaos.faults.data_disk import DiskFull, DiskSlow, DisksSlow, DiskStall, Inodes
 from chaos.faults.link import LinkDown
@@ -20,6 +20,7 @@ from chaos.faults.network import (
 )
 from chaos.faults.power import Blackout, Power
 from chaos.faults.signals import KillAgain, KillOnce, Minority, Pause, Restart, Rolling
+from chaos.records.kinds import ProcessIdentity, Target
 
 __all__ = ["FAULTS", "BaseFault", "CannotInject", "Injection", "ProcessIdentity", "Target", "Unfinished", "Victim"]
 

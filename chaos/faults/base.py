@@ -3,17 +3,15 @@
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from enum import StrEnum
 from typing import ClassVar, TypeVar
 
 from chaos.hosts.remotes import Remotes
 from chaos.hosts.status import ClusterView
-from tinysns.operators.status import MasterState, RouterState, SlaveState
+from chaos.records.kinds import ProcessIdentity, Target, kind_of
 
 WRITE_SECONDS = 45.0  # how long a fault with `checks_writes` is prolonged at most
 
 _One = TypeVar("_One")
-State = MasterState | SlaveState | RouterState
 
 
 class CannotInject(Exception):
@@ -22,15 +20,6 @@ class CannotInject(Exception):
 
 class Unfinished(CannotInject):
     """The injection failed, possibly after it had ended processes. The service must recover all the same."""
-
-
-@dataclass(frozen=True, slots=True)
-class ProcessIdentity:
-    """One process as it was at some moment. Slaves and routers have no incarnation and no term (0)."""
-
-    pid: int = 0
-    incarnation: int = 0
-    term: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,54 +32,6 @@ class Victim:
     apart_from: tuple[str, ...] = ()  # hosts that the fault separates it from; empty: all others
     together_with: tuple[str, ...] = ()  # more hosts that get the fault
     pids: Mapping[str, tuple[int, int]] = field(default_factory=dict)  # of master and slave by host, for `minority`
-
-
-class Target(StrEnum):
-    """The role of a process. For faults of a whole host, it selects the host."""
-
-    AVAILABLE = "available"
-    STANDBY = "standby"
-    READER = "reader"  # a master without a vote
-    SLAVE = "slave"
-    ROUTER = "router"
-
-    @property
-    def is_master(self) -> bool:
-        return self in (Target.AVAILABLE, Target.STANDBY, Target.READER)
-
-    @property
-    def unit(self) -> str:
-        """The systemd unit of the process. Masters run in the unit of their slave."""
-        return "tinysns-router" if self is Target.ROUTER else "tinysns-slave"
-
-    @property
-    def module(self) -> str:
-        """The module in its command line."""
-        return "tinysns.master" if self.is_master else f"tinysns.{self}"
-
-    @property
-    def noun(self) -> str:
-        return "master" if self.is_master else str(self)
-
-    def candidates(self, cluster: ClusterView) -> Sequence[State]:
-        """Return the processes that have this role."""
-        if self.is_master:
-            return [master for master in cluster.masters if _role(master, cluster) is self]
-        return cluster.slaves if self is Target.SLAVE else cluster.routers
-
-    def process_on(self, cluster: ClusterView, host: str) -> ProcessIdentity:
-        """Return the master, slave or router of a host; all zero if it does not answer."""
-        if self.is_master:
-            found = {m.name: ProcessIdentity(m.pid, m.incarnation, m.term) for m in cluster.masters}
-        else:
-            found = {state.name: ProcessIdentity(state.pid) for state in self.candidates(cluster)}
-        return found.get(host, ProcessIdentity())
-
-
-def _role(master: MasterState, cluster: ClusterView) -> Target:
-    if master is cluster.available:
-        return Target.AVAILABLE
-    return Target.READER if master.name in cluster.readers else Target.STANDBY
 
 
 def pick(several: Sequence[_One], choice: float) -> _One:
@@ -118,7 +59,7 @@ class BaseFault(ABC):
     """
 
     target: Target
-    kind: ClassVar[str]  # as files have it; plan.kind_name returns the name for people
+    kind: ClassVar[str]  # its key in records/kinds.py
     note: ClassVar[str] = ""  # printed before a run that has this fault
     lasts: ClassVar[bool] = False
     needs_real_host: ClassVar[bool] = True  # False: it works in the playground, too
@@ -126,6 +67,11 @@ class BaseFault(ABC):
     also_affects: ClassVar[tuple[Target, ...]] = ()  # the hosts of all processes with these roles
     needs_standbys: ClassVar[bool] = False  # also if its target is the leader
     checks_writes: ClassVar[bool] = False  # the runner undoes it only after the cluster has committed a write
+
+    @property
+    def description(self) -> str:
+        """One sentence for people. A fault without an entry in records/kinds.py has it as its docstring."""
+        return kind_of(self.kind).description or self.__doc__ or ""
 
     def available(self, remotes: Remotes) -> str:
         """Return "", or why the hosts do not support this fault. This changes nothing on them."""
@@ -140,13 +86,13 @@ class BaseFault(ABC):
         """Choose the target process. `choice` (0 to 1) selects one of several. Raises CannotInject."""
         if cluster.available is None:
             raise CannotInject("no master leads")
-        host = pick(self.target.candidates(cluster), choice).name
-        if not (before := self.target.process_on(cluster, host)).pid:
+        host = pick(cluster.with_role(self.target), choice).name
+        if not (before := cluster.process(self.target, host)).pid:
             raise CannotInject(f"the {self.target.noun} of {host} does not answer")
-        master = Target.STANDBY.process_on(cluster, host) if self.target is Target.SLAVE else ProcessIdentity()
+        master = cluster.process(Target.STANDBY, host) if self.target is Target.SLAVE else ProcessIdentity()
         if self.target is Target.SLAVE and not master.pid:  # its pid is needed to check that it outlives its slave
             raise CannotInject(f"the master of {host} does not answer")
-        others = dict.fromkeys(state.name for role in self.also_affects for state in role.candidates(cluster))
+        others = dict.fromkeys(state.name for role in self.also_affects for state in cluster.with_role(role))
         return Victim(host, before, master, together_with=tuple(name for name in others if name != host))
 
     @abstractmethod
@@ -180,11 +126,7 @@ class BaseFault(ABC):
 
     def after(self, cluster: ClusterView, victim: Victim) -> ProcessIdentity:
         """Return the process that has the target's place after the fault, for the proof."""
-        return self.target.process_on(cluster, victim.host)
-
-    def disconnects(self, owner: Target) -> bool:
-        """Return whether course clients may lose their connections to the SLAVE or ROUTER on a host with this fault."""
-        return owner is self.target
+        return cluster.process(self.target, victim.host)
 
     def harm(self, cluster: ClusterView, victim: Victim) -> str:
         """Return "", or what the fault has done to other processes than its target."""

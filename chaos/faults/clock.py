@@ -28,8 +28,6 @@ clock save"""
 
 
 class Clock(Lasting):
-    """The clock is one hour ahead."""
-
     kind = "clock"
     ahead_seconds: ClassVar[int] = 3600
     if_ended_early = "another program corrected the clock; stop that time service for the run"
@@ -63,15 +61,11 @@ rm -f {FOLDER}/boot-ns {FOLDER}/time-services"""
 
 
 class ClockBehind(Clock):
-    """The clock is one hour behind."""
-
     kind = "clock-behind"
     ahead_seconds: ClassVar[int] = -3600
 
 
 class ClockDrift(Clock):
-    """The clock gains one minute every second."""
-
     kind = "clock-drift"
 
     def do(self, place: Place) -> str:

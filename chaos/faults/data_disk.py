@@ -2,9 +2,9 @@
 
 import shlex
 
-from chaos.faults.base import Target
 from chaos.faults.lasting import DO_SECONDS, Lasting, Place
 from chaos.hosts.inventory import InventoryHost
+from chaos.records.kinds import Target
 
 _SLOWER, _FILLER = "sns-chaos-slower", "sns-chaos-filler"  # systemd units on the host
 _MAX_INODES = 300_000  # a host can create this many in a few seconds
@@ -40,8 +40,6 @@ command -v fsfreeze fallocate >/dev/null || {{ echo "fsfreeze is missing (packag
 
 
 class DiskFull(_OfDisk):
-    """The data disk is full."""
-
     kind = "disk-full"
 
     def do(self, place: Place) -> str:
@@ -63,8 +61,6 @@ rm -f "$mount/.sns-chaos-1" "$mount/.sns-chaos-2\""""
 
 
 class DiskStall(_OfDisk):
-    """All writes and fsyncs on the data disk hang."""
-
     kind = "disk-stall"
 
     def do(self, place: Place) -> str:
@@ -78,8 +74,6 @@ class DiskStall(_OfDisk):
 
 
 class DiskSlow(_OfDisk):
-    """Writes and fsyncs on the data disk take up to 400 ms."""
-
     kind = "disk-slow"
 
     def do(self, place: Place) -> str:
@@ -101,15 +95,11 @@ rm -f "$mount/.sns-chaos-3\""""
 
 
 class DisksSlow(DiskSlow):
-    """Writes and fsyncs take up to 400 ms on all hosts at once, so no quorum is fast."""
-
     kind = "disks-slow"
     also_affects = (Target.STANDBY, Target.READER)
 
 
 class Inodes(_OfDisk):
-    """The data disk accepts no new files, although it has free space."""
-
     kind = "inodes"
     do_seconds = DO_SECONDS
 

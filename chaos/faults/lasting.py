@@ -12,10 +12,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
-from chaos.faults.base import BaseFault, CannotInject, Injection, Target, Victim
+from chaos.faults.base import BaseFault, CannotInject, Injection, Victim
 from chaos.hosts.inventory import InventoryHost
 from chaos.hosts.remotes import Remote, RemoteError, Remotes
 from chaos.hosts.status import ClusterView
+from chaos.records.kinds import Target
 
 FOLDER = "/run/sns-chaos"  # for the scripts that undo faults; each removes itself
 DO_SECONDS = 60.0  # to inject a fault; a busy host needs long to fill a disk

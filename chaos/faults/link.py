@@ -6,7 +6,6 @@ ip-xfrm(8). They need only iproute2, whereas stock hosts may lack nft. Like a ca
 
 from collections.abc import Iterable
 
-from chaos.faults.base import Target
 from chaos.faults.lasting import Lasting, Place
 from chaos.hosts.inventory import InventoryHost
 
@@ -14,13 +13,8 @@ _TCP = 6  # `ip` knows the name only on hosts that have /etc/protocols
 
 
 class LinkDown(Lasting):
-    """All packets of the service from and to the host are dropped, as if its network card were off. SSH stays up."""
-
     kind = "link"
     note = "link drops all packets of the service on a host; its network card and SSH stay up"
-
-    def disconnects(self, owner: Target) -> bool:
-        return True
 
     def possible(self, host: InventoryHost) -> str:
         # Tries a policy in a temporary network namespace, so nothing on the host changes.

@@ -1,6 +1,5 @@
 """Limits the memory of the slave and the master on one host."""
 
-from chaos.faults.base import Target
 from chaos.faults.lasting import DO_SECONDS, FOLDER, Lasting, Place
 from chaos.hosts.inventory import InventoryHost
 
@@ -8,13 +7,8 @@ _BEFORE = f"{FOLDER}/memory"  # lines: the number of killed processes, then the 
 
 
 class Memory(Lasting):
-    """Slave and master get no more memory and no swap, and the kernel kills one of them."""
-
     kind = "memory"
     do_seconds = DO_SECONDS
-
-    def disconnects(self, owner: Target) -> bool:
-        return owner is Target.SLAVE
 
     def prelude(self, host: InventoryHost) -> str:
         """Set the paths of the unit's control group, for cgroup v2 or v1."""

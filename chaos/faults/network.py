@@ -11,11 +11,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import ClassVar
 
-from chaos.faults.base import Target, Victim, pick
+from chaos.faults.base import Victim, pick
 from chaos.faults.lasting import Lasting, Place
 from chaos.hosts.inventory import InventoryHost
 from chaos.hosts.remotes import Remotes
 from chaos.hosts.status import ClusterView
+from chaos.records.kinds import Target
 from tinysns.local.cuts import Cuts
 
 _LOST_PERCENT = 10  # of the packets in each direction
@@ -93,8 +94,6 @@ class _BetweenHosts(Filtered):
 
 
 class Partition(_BetweenHosts):
-    """The host cannot exchange packets with other hosts. Clients still reach it."""
-
     kind = "partition"
     needs_real_host = False
 
@@ -118,8 +117,6 @@ class Partition(_BetweenHosts):
 
 
 class DropIncoming(_BetweenHosts):
-    """The host receives nothing from other hosts. They still receive its packets."""
-
     kind = "deaf"
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
@@ -127,8 +124,6 @@ class DropIncoming(_BetweenHosts):
 
 
 class DropOutgoing(_BetweenHosts):
-    """Other hosts receive nothing from the host. It still receives their packets."""
-
     kind = "mute"
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
@@ -136,21 +131,17 @@ class DropOutgoing(_BetweenHosts):
 
 
 class Partial(Partition):
-    """The host and one standby cannot exchange packets. Both still reach all others."""
-
     kind = "partial"
     needs_real_host = True
     needs_standbys = True
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
         victim = super().choose(cluster, choice)
-        others = [m.name for m in Target.STANDBY.candidates(cluster) if m.name != victim.host]
+        others = [m.name for m in cluster.with_role(Target.STANDBY) if m.name != victim.host]
         return replace(victim, apart_from=(pick(others, choice),))
 
 
 class Split(Partition):
-    """Half of the voters, rounded down, cannot reach the other hosts. With four voters, neither half is a quorum."""
-
     kind = "split"
     needs_standbys = True
 
@@ -163,12 +154,7 @@ class Split(Partition):
 
 
 class Clients(Filtered):
-    """Only other hosts reach the host. It keeps running, and its clients must change to another one."""
-
     kind = "clients"
-
-    def disconnects(self, owner: Target) -> bool:
-        return True
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         family, hosts = _family(host), _addresses((host, *others))
@@ -179,12 +165,7 @@ class Clients(Filtered):
 
 
 class Loss(Filtered):
-    """10 % of the service's packets from and to the host are lost."""
-
     kind = "loss"
-
-    def disconnects(self, owner: Target) -> bool:
-        return True
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         lost = f"numgen random mod 100 < {_LOST_PERCENT} counter drop"
@@ -198,9 +179,6 @@ class Loss(Filtered):
 class _OfCard(Lasting):
     """A fault of the whole network card that has the service's address."""
 
-    def disconnects(self, owner: Target) -> bool:
-        return True
-
     def prelude(self, host: InventoryHost) -> str:
         return f"""address={host.service_ip}
 card=$(ip -o address show to "$address" | awk '{{print $2; exit}}')"""
@@ -210,8 +188,6 @@ card=$(ip -o address show to "$address" | awk '{{print $2; exit}}')"""
 
 
 class Delay(_OfCard):
-    """All packets from the host are delayed by 80 to 120 ms."""
-
     kind = "delay"
     discipline: ClassVar[str] = "netem delay 100ms 20ms"
 
@@ -236,8 +212,6 @@ exit 1"""
 
 
 class Throttle(Delay):
-    """The host sends at most 1 Mbit/s. Packets wait for up to 400 ms, then they are dropped."""
-
     kind = "narrow"
     discipline: ClassVar[str] = "tbf rate 1mbit burst 4kb latency 400ms"
 

@@ -8,22 +8,18 @@ import shlex
 import subprocess
 import time
 
-from chaos.faults.base import BaseFault, CannotInject, Injection, Target, Victim
+from chaos.faults.base import BaseFault, CannotInject, Injection, Victim
 from chaos.hosts.inventory import InventoryHost
 from chaos.hosts.remotes import RemoteError, Remotes
+from chaos.records.kinds import Target
 
 _SWITCH_SECONDS = 120.0  # until a host has booted
 
 
 class Power(BaseFault):
-    """The host loses its power, and all data that is not on its disk."""
-
     kind = "power"
     lasts = True
     runs_on_host = False
-
-    def disconnects(self, owner: Target) -> bool:
-        return True
 
     def available(self, remotes: Remotes) -> str:
         if why := super().available(remotes):
@@ -49,8 +45,6 @@ class Power(BaseFault):
 
 
 class Blackout(Power):
-    """All hosts lose their power. Only the data on their disks is left."""
-
     kind = "blackout"
     also_affects = (Target.STANDBY, Target.READER)
 

@@ -13,21 +13,12 @@ from importlib.resources import files
 from pathlib import Path
 from typing import ClassVar
 
-from chaos.faults.base import (
-    WRITE_SECONDS,
-    BaseFault,
-    CannotInject,
-    Injection,
-    ProcessIdentity,
-    Target,
-    Unfinished,
-    Victim,
-    pick,
-)
+from chaos.faults.base import WRITE_SECONDS, BaseFault, CannotInject, Injection, Unfinished, Victim, pick
 from chaos.faults.lasting import Lasting, Place
 from chaos.hosts.ansible_cli import beside_python
 from chaos.hosts.remotes import Remote, Remotes
 from chaos.hosts.status import ClusterView
+from chaos.records.kinds import ProcessIdentity, Target
 from tinysns.domain import pace
 from tinysns.local import keeper
 
@@ -37,8 +28,6 @@ _ROLL_SECONDS = 600.0
 
 
 class KillOnce(BaseFault):
-    """The process is killed with SIGKILL."""
-
     kind = "kill"
     needs_real_host = False
     ages_seconds: ClassVar[tuple[float, ...]] = ()  # the age at which each successor is killed
@@ -53,7 +42,7 @@ class KillOnce(BaseFault):
 
     def harm(self, cluster: ClusterView, victim: Victim) -> str:
         was = victim.bystander
-        master = Target.STANDBY.process_on(cluster, victim.host)
+        master = cluster.process(Target.STANDBY, victim.host)
         if not was.pid or (master.pid, master.incarnation) == (was.pid, was.incarnation):
             return ""
         return (
@@ -64,15 +53,11 @@ class KillOnce(BaseFault):
 
 
 class KillAgain(KillOnce):
-    """The process is killed, and then its next three successors, each at a later stage of its start."""
-
     kind = "kill-again"
     ages_seconds: ClassVar[tuple[float, ...]] = (0.0, 0.1, 0.3)
 
 
 class Pause(Lasting):
-    """The process hangs (SIGSTOP). Its supervisor may replace it."""
-
     kind = "pause"
     needs_real_host = False
 
@@ -90,8 +75,6 @@ class Pause(Lasting):
 
 
 class Minority(Lasting):
-    """As many voters as the cluster survives are killed and stay down: two of five. The others must commit writes."""
-
     kind = "minority"
     needs_real_host = False
     needs_standbys = True
@@ -99,16 +82,13 @@ class Minority(Lasting):
     do_seconds = WRITE_SECONDS + 15.0
     if_ended_early = "the master came back too early"
 
-    def disconnects(self, owner: Target) -> bool:
-        return owner is Target.SLAVE
-
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
         victim = super().choose(cluster, choice)
-        standbys = [m.name for m in Target.STANDBY.candidates(cluster) if m.name != victim.host]
+        standbys = [m.name for m in cluster.with_role(Target.STANDBY) if m.name != victim.host]
         first, count = standbys.index(pick(standbys, choice)), (len(cluster.masters) - len(cluster.readers) - 1) // 2
         others = tuple((standbys[first:] + standbys[:first])[: count - 1])
         pids = {
-            host: (self.target.process_on(cluster, host).pid, Target.SLAVE.process_on(cluster, host).pid)
+            host: (cluster.process(self.target, host).pid, cluster.process(Target.SLAVE, host).pid)
             for host in (victim.host, *others)
         }
         if silent := [host for host, both in pids.items() if not all(both)]:
@@ -144,13 +124,8 @@ echo 'the master of {place.victim.host}, pid {master}, is down'"""
 
 
 class Restart(BaseFault):
-    """systemd restarts the unit of the process. A slave's unit includes its master."""
-
     kind = "restart"
     needs_real_host = False
-
-    def disconnects(self, owner: Target) -> bool:
-        return owner.unit == self.target.unit
 
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 0) -> Injection:
         remote = remotes[victim.host]
@@ -165,14 +140,9 @@ class Restart(BaseFault):
 
 
 class Rolling(BaseFault):
-    """All processes are restarted, one master at a time, as in a deploy that changes something."""
-
     kind = "rolling"
     runs_on_host = False
     also_affects = (Target.STANDBY, Target.READER, Target.ROUTER)
-
-    def disconnects(self, owner: Target) -> bool:
-        return True
 
     def available(self, remotes: Remotes) -> str:
         return "" if _PLAYBOOK.exists() else f"there is no {_PLAYBOOK} here; run it from a clone of Tiny SNS"

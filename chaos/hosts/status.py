@@ -6,13 +6,25 @@ agree.
 
 import asyncio
 import contextlib
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 import grpc
 
 from chaos.hosts.inventory import Inventory
+from chaos.records.kinds import ProcessIdentity, Target
 from chaos.waiting import NotYet, complete
-from tinysns.operators.status import ClusterStatus, Digest, MasterState, digest, master_state, router_state, slave_state
+from tinysns.operators.status import (
+    ClusterStatus,
+    Digest,
+    MasterState,
+    RouterState,
+    SlaveState,
+    digest,
+    master_state,
+    router_state,
+    slave_state,
+)
 from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import router_pb2
@@ -34,6 +46,20 @@ class ClusterView(ClusterStatus):
         """The newest term that a master reports."""
         return max(master.term for master in self.masters)
 
+    def with_role(self, target: Target) -> Sequence[MasterState | SlaveState | RouterState]:
+        """Return the processes that have this role."""
+        if target.is_master:
+            return [master for master in self.masters if self._role(master) is target]
+        return self.slaves if target is Target.SLAVE else self.routers
+
+    def process(self, target: Target, host: str) -> ProcessIdentity:
+        """Return the master, slave or router of a host; all zero if it does not answer."""
+        if target.is_master:
+            found = {m.name: ProcessIdentity(m.pid, m.incarnation, m.term) for m in self.masters}
+        else:
+            found = {state.name: ProcessIdentity(state.pid) for state in self.with_role(target)}
+        return found.get(host, ProcessIdentity())
+
     def healthy(self) -> "ClusterView":
         """Return this status. Raises NotYet if it has problems."""
         if problems := self.problems():
@@ -43,6 +69,11 @@ class ClusterView(ClusterStatus):
     def restarts_since(self, before: "ClusterView") -> int:
         """Count the masters that were restarted since `before`."""
         return sum(now.pid != was.pid for was, now in zip(before.masters, self.masters, strict=True))
+
+    def _role(self, master: MasterState) -> Target:
+        if master is self.available:
+            return Target.AVAILABLE
+        return Target.READER if master.name in self.readers else Target.STANDBY
 
 
 def look(inventory: Inventory) -> ClusterView:

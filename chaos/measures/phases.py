@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from chaos.measures.downtime import NS_PER_MS, Wait, downtime_ms
-from chaos.runner.journals import JournalEntry
+from chaos.records.journal import JournalEntry
 from tinysns.domain.events import Elected
 
 

@@ -10,38 +10,11 @@ from pathlib import Path
 import msgspec
 
 from chaos.errors import CannotRun
+from chaos.records.kinds import fault_name, stored_kind, stored_target
 
 # Every second one is a kill of the leader, because clients notice that most.
 KILLS = tuple(("kill", target) for target in ("available", "standby", "available", "slave", "available", "router"))
 LASTS = 0.25
-# Programs and stored runs depend on the names on the left, so files and the registry of faults have them.
-_PLAIN_KINDS = {"deaf": "drop-incoming", "mute": "drop-outgoing", "narrow": "throttle"}
-_STORED_KINDS = {plain: stored for stored, plain in _PLAIN_KINDS.items()}
-
-
-def kind_name(kind: str) -> str:
-    """Return a kind of fault as people read it."""
-    return _PLAIN_KINDS.get(kind, kind)
-
-
-def stored_kind(name: str) -> str:
-    """Return a kind of fault as files and the registry of faults have it."""
-    return _STORED_KINDS.get(name, name)
-
-
-def target_name(target: str) -> str:
-    """Return a target as people read it. Files and options also have the assignment's name for the leader."""
-    return "leader" if target == "available" else target
-
-
-def stored_target(name: str) -> str:
-    """Return a target as files and the registry of faults have it."""
-    return "available" if name == "leader" else name
-
-
-def fault_name(kind: str, target: str) -> str:
-    """Return a fault as people read it, such as "kill of leader"."""
-    return f"{kind_name(kind)} of {target_name(target)}"
 
 
 @dataclass(frozen=True, slots=True)

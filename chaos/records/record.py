@@ -11,12 +11,9 @@ from typing import Any
 
 import msgspec
 
-from chaos.faults import ProcessIdentity
-from chaos.faults.signals import KillOnce
-from chaos.hosts.status import ClusterView
+from chaos.records.journal import JournalEntry, read_journal
+from chaos.records.kinds import ProcessIdentity, Reach, Target, fault_name
 from chaos.records.lines import Field, Recorder, Tail
-from chaos.records.plan import fault_name
-from chaos.runner.journals import JournalEntry, read_journal
 
 FILE = "run.jsonl"
 
@@ -54,11 +51,19 @@ class FaultRecord:
     @property
     def is_instant(self) -> bool:
         """Whether the fault is one signal, after which the service is left alone."""
-        return self.kind == KillOnce.kind
+        return self.kind == "kill"
 
     @property
     def label(self) -> str:
         return fault_name(self.kind, self.target)
+
+    @property
+    def hosts(self) -> tuple[str, ...]:
+        return (self.host, *self.others.split())
+
+    def reaches(self, reach: Reach, host: str, noun: str) -> bool:
+        """Check whether the "master", "slave" or "router" of a host is within a reach of this fault."""
+        return host in self.hosts and reach.includes(Target(self.target), noun)
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,16 +138,6 @@ class RunRecorder(Recorder):
 
     def __init__(self, folder: Path) -> None:
         super().__init__(folder / FILE)
-        self._leaders: set[tuple[int, int]] = set()
-        self._hosts: dict[int, str] = {}  # by node
-
-    def leaders(self, cluster: ClusterView) -> None:
-        """Write each new pair of term and leader that the masters report."""
-        self._hosts |= {master.node: master.name for master in cluster.masters}
-        found = {(master.term, master.leader) for master in cluster.masters if master.leader}
-        for term, node in sorted(found - self._leaders):
-            self.write("leader", term=term, node=node, host=self._hosts.get(node, ""))
-        self._leaders |= found
 
     def fault(self, fault: FaultRecord) -> None:
         """Write what is known of a fault. For each window, the last record counts."""

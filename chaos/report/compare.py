@@ -10,7 +10,7 @@ from rich.table import Table
 
 from chaos.errors import CannotRun
 from chaos.measures.bootstrap import Difference, Trend, difference
-from chaos.records.plan import fault_name
+from chaos.records.kinds import fault_name
 from chaos.report.json import VERSION
 
 _RATE, _BASELINE = "posts/s", "baseline, ms"

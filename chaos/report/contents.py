@@ -24,11 +24,11 @@ from chaos.measures.old_measures import OldMeasures, old_measures
 from chaos.measures.percentiles import Summary, summarise_many
 from chaos.measures.waits import ByClient, Client, deliveries
 from chaos.records.history import Histories
+from chaos.records.load import LIGHTEST, RESERVE
 from chaos.records.plan import Plan
 from chaos.records.record import RunRecord
 from chaos.report.leadership import Leadership, leaderships
 from chaos.report.rows import LEADER_KILLS, Row, rows
-from chaos.runner.capacity import LIGHTEST, RESERVE
 
 
 def duration(ms: float) -> str:

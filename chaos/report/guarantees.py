@@ -2,8 +2,8 @@
 
 from dataclasses import dataclass
 
+from chaos.records.load import STOPPED_SECONDS
 from chaos.report.contents import Run
-from chaos.traffic.suspension import STOPPED_SECONDS
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,10 +10,11 @@ from pathlib import Path
 
 from markupsafe import Markup, escape
 
-from chaos.faults import FAULTS
 from chaos.measures import recovery
 from chaos.measures.costs import CheckedFault
 from chaos.measures.waits import Client
+from chaos.records.journal import JournalEntry
+from chaos.records.kinds import kind_of
 from chaos.records.record import FaultRecord
 from chaos.records.streams import Slices
 from chaos.report import tables
@@ -22,7 +23,6 @@ from chaos.report.guarantees import checks
 from chaos.report.plots import COLOURS, timeline
 from chaos.report.rendering import render_parts
 from chaos.report.summary import summary
-from chaos.runner.journals import JournalEntry
 
 _MAX_LINES = 60  # of the journals, for each fault
 _LONG_NS = 30_000_000_000  # of the journals, after a fault that did not end
@@ -45,7 +45,7 @@ def write_html(run: Run) -> None:
         duration=duration,
         why=partial(_why, run),
         repeat=repeat_command(run),
-        meanings={fault.kind: fault.__doc__ for fault in FAULTS.values()},
+        kind_of=kind_of,
         around=partial(_around, Slices(run.record.journal, lambda entry: (entry.at_ns, entry.at_ns))),
         faults={fault.label: fault for fault in run.record.faults},
         colours=COLOURS,

@@ -8,7 +8,7 @@ from statistics import median
 from chaos.measures.costs import CheckedFault, Waits
 from chaos.measures.recovery import Outcome
 from chaos.measures.waits import ByClient, Client
-from chaos.records.plan import fault_name
+from chaos.records.kinds import fault_name
 
 LEADER_KILLS = fault_name("kill", "available")
 NO_FAULT = "no fault"

@@ -7,13 +7,10 @@ import os
 import time
 from pathlib import Path
 
-from chaos.traffic.library_clients import Pace
-from chaos.traffic.processes import Load
+from chaos.records.load import LIGHTEST, RESERVE, Load, Pace
 
-RESERVE = 1 / 3  # of all cores stays idle
 _SAMPLE_SECONDS = 1.0
 _STAT = Path("/proc/stat")
-LIGHTEST = Load(writers=1, followers=1, pace=Pace(every_ms=50))
 # The cores that a whole run takes with each load: also probe, course clients, baseline and a cluster on this machine.
 _LOADS = (
     (3.4, Load(writers=3, followers=3)),

@@ -9,8 +9,8 @@ from pathlib import Path
 from chaos.measures.old_measures import gaps_ms
 from chaos.measures.waits import Client
 from chaos.records.history import Result, history_files
+from chaos.records.kinds import kind_name
 from chaos.records.lines import HistoryLine, Tail
-from chaos.records.plan import kind_name
 from chaos.records.record import FaultRecord
 
 

@@ -5,19 +5,15 @@ host. So a cursor selects the lines, and the host's monotonic clock dates them.
 """
 
 import contextlib
-import heapq
 import json
 import re
 import shlex
-from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from chaos.hosts.clock import read_clock
 from chaos.hosts.inventory import InventoryHost
 from chaos.hosts.remotes import Remote, RemoteError, Remotes
-from chaos.records.lines import EventFile
-from chaos.records.streams import Stream
 from tinysns.domain import events
 from tinysns.runtime import recent_log
 
@@ -31,16 +27,6 @@ print(boot_id, max(time.time_ns() - time.monotonic_ns() for _ in range(3)))"""
 _OURS = re.compile(r"[A-Z]+ (\w+) [\w.]+: (.*)")  # see tinysns.runtime.process.set_up_logging
 _MAX_CHARACTERS = 1000
 _MAX_LATE_SECONDS = 20.0  # of the journal after an event; if they differ by more, a fault has changed a clock
-
-
-@dataclass(frozen=True, slots=True)
-class JournalEntry:
-    """One line of a host's journal."""
-
-    at_ns: int
-    host: str
-    text: str
-    event: events.Event | None = None
 
 
 def read_cursors(remotes: Remotes) -> dict[str, str]:
@@ -72,16 +58,6 @@ def fetch_journals(remotes: Remotes, began_ns: int, cursors: Mapping[str, str], 
             {"t": at_ns - clock_ns, "e": "said", "x": entry} for at_ns, entry in sorted(found, key=lambda one: one[0])
         )
         (folder / "events" / f"{host.name}.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
-
-
-def read_journal(folder: Path) -> Collection[JournalEntry]:
-    """Return the lines of all hosts in order of time; none if the runner has fetched none. Raises ValueError."""
-    files = {path.stem: EventFile(path) for path in sorted(folder.glob("events/*.jsonl"))}
-
-    def entries(host: str) -> Iterator[JournalEntry]:
-        return (JournalEntry(line.at_ns, host, *events.read(line.text)) for line in files[host].read("said"))
-
-    return Stream(lambda: heapq.merge(*map(entries, files), key=lambda entry: entry.at_ns))
 
 
 def _read_recent_log(host: InventoryHost, since_ns: int) -> Iterator[tuple[int, str]]:

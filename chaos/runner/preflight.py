@@ -5,11 +5,12 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from chaos.errors import CannotRun
-from chaos.faults import FAULTS, Target
+from chaos.faults import FAULTS
 from chaos.hosts.inventory import ANY, Inventory
 from chaos.hosts.remotes import Remotes
 from chaos.hosts.status import ClusterView, look
-from chaos.records.plan import KILLS, Plan, fault_name, kind_name, stored_kind, stored_target, target_name
+from chaos.records.kinds import Target, fault_name, kind_name, stored_kind, stored_target, target_name
+from chaos.records.plan import KILLS, Plan
 from chaos.waiting import NotYet, retry
 from tinysns.operators.status import MasterState, RouterState, SlaveState
 

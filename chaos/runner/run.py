@@ -17,6 +17,7 @@ from chaos.errors import RUNNER_FAILED, CannotRun, Trouble, cannot_write, is_dis
 from chaos.hosts.inventory import Inventory
 from chaos.hosts.remotes import Remotes
 from chaos.hosts.status import digests, look, routing_policy
+from chaos.records.load import Load
 from chaos.records.plan import Plan
 from chaos.records.record import RunRecorder
 from chaos.runner.activity import Activity
@@ -24,10 +25,11 @@ from chaos.runner.baseline import Baseline
 from chaos.runner.capacity import IdleMeter
 from chaos.runner.early_stop import EarlyStop
 from chaos.runner.journals import fetch_journals, read_cursors
+from chaos.runner.observer import Observer
 from chaos.runner.preflight import check_healthy
 from chaos.runner.window import HEALTHY_SECONDS, FaultWindow
 from chaos.traffic.helpers import Watch
-from chaos.traffic.processes import Load, Traffic
+from chaos.traffic.processes import Traffic
 from chaos.traffic.suspension import Suspension
 from chaos.waiting import NotYet, complete, retry
 from tinysns.operators.status import Digest
@@ -83,7 +85,8 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         traffic.start()
         began_ns = time.monotonic_ns()
         bare.begin()
-        shared = (plan, options.recover_seconds, remotes, recorder, bare, Activity(folder, len(masters)))
+        observer, activity = Observer(inventory, recorder), Activity(folder, len(masters))
+        shared = (plan, options.recover_seconds, remotes, recorder, observer, bare, activity)
         steps = enumerate(plan.steps, 1)
         watch = Watch(lambda: (*traffic.clients.values(), *bare.helpers))
         windows = (FaultWindow(n, step, *shared, traffic, on_progress, watch) for n, step in steps)

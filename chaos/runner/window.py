@@ -16,11 +16,13 @@ from chaos.faults.base import WRITE_SECONDS
 from chaos.faults.signals import sham
 from chaos.hosts.clock import HostClock, read_clock
 from chaos.hosts.remotes import RemoteError, Remotes
-from chaos.hosts.status import ClusterView, look
-from chaos.records.plan import Plan, Step, kind_name
+from chaos.hosts.status import ClusterView
+from chaos.records.kinds import kind_name
+from chaos.records.plan import Plan, Step
 from chaos.records.record import FaultRecord, RunRecorder
 from chaos.runner.activity import Activity
 from chaos.runner.baseline import KILL_SECONDS, Baseline
+from chaos.runner.observer import Observer
 from chaos.traffic.helpers import Watch
 from chaos.traffic.processes import Traffic
 from chaos.waiting import NotYet, retry
@@ -45,6 +47,7 @@ class FaultWindow:
     recover_seconds: float  # of `Baseline.clock`; a later recovery counts as none
     remotes: Remotes
     recorder: RunRecorder
+    observer: Observer
     bare: Baseline
     activity: Activity
     traffic: Traffic
@@ -222,9 +225,7 @@ class FaultWindow:
 
     def _look(self) -> ClusterView:
         self.watch.check()
-        cluster = look(self.remotes.inventory)
-        self.recorder.leaders(cluster)
-        return cluster
+        return self.observer.look()
 
     def _line(self, fault: FaultRecord) -> str:
         where = f"window {self.number} of {len(self.plan.steps)}: {fault.label}"

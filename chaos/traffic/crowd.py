@@ -7,7 +7,8 @@ import time
 from dataclasses import dataclass
 
 from chaos.records.history import RECEIPT, receipts_file
-from chaos.traffic.library_clients import SILENT_SECONDS, LibraryUser, Pace, PacedWriter
+from chaos.records.load import Pace
+from chaos.traffic.library_clients import SILENT_SECONDS, LibraryUser, PacedWriter
 from chaos.traffic.recorded_client import cancel
 from tinysns.client import Client, Unreachable
 

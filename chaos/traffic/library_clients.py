@@ -13,6 +13,7 @@ import grpc
 
 from chaos.records.history import READ_PAUSE_NS, Result, text_of
 from chaos.records.lines import Recorder
+from chaos.records.load import Pace
 from chaos.traffic.recorded_client import RecordedClient, cancel
 from tinysns.client import Client, Definite, Limits, Session, SnsError, Unreachable
 from tinysns.domain.writes import Answer, Follow, Outcome, Post, Unfollow
@@ -28,14 +29,6 @@ _MIXER_SESSIONS = 2
 _LIST_SECONDS = 2.0
 _STATUS_SECONDS = 10.0
 _LOGIN_EVERY_SECONDS = 1.0
-
-
-@dataclass(frozen=True, slots=True)
-class Pace:
-    """How fast a writer posts."""
-
-    every_ms: float = 5.0
-    steady: bool = False  # posts that are late are sent later, not left out
 
 
 class LibraryUser(RecordedClient):

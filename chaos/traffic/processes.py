@@ -4,48 +4,24 @@ import itertools
 import math
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Self, TypeVar
 
 from chaos.errors import CannotRun
 from chaos.records.history import history_files, read_course, read_writer
+from chaos.records.load import Load
 from chaos.traffic.course_clients import EVERY_MS, CourseClient, StoppedFollower
 from chaos.traffic.crowd import AUTHOR_PACE, CLIENTS_PER_PROCESS, CrowdAuthor, CrowdClients
 from chaos.traffic.helpers import Helper
-from chaos.traffic.library_clients import LiveFollower, Mixer, Pace, PacedWriter, Visitor, reread
+from chaos.traffic.library_clients import LiveFollower, Mixer, PacedWriter, Visitor, reread
 from chaos.traffic.probe import Probe
 from chaos.traffic.recorded_client import RecordedClient
 from chaos.waiting import complete
 
 _Client = TypeVar("_Client", bound=RecordedClient)
-_MIN_COURSE_EVERY_MS = 20.0
 _MEASURED_COURSE_CLIENTS = 2  # the others receive too few posts for a measure
-
-
-@dataclass(frozen=True, slots=True)
-class Load:
-    """How many clients there are, and the pace of the writers."""
-
-    writers: int = 3
-    followers: int = 3
-    pace: Pace = field(default_factory=Pace)
-    mixers: int = 0  # follow and unfollow the writers all the time
-    visitors: int = 0  # read all the time, and log in again and again as new clients
-    course_families: tuple[str, ...] = ()  # a course client for each; each follows the one before it, or the probe
-    stopped_follower: bool = False  # see suspension.py
-    crowd: int = 0  # clients that follow one slow author, see crowd.py
-    probe: bool = False  # see probe.py
-
-    @property
-    def course_every_ms(self) -> float:
-        """The interval of the first course client, whose posts the second one receives."""
-        return max(_MIN_COURSE_EVERY_MS, 2 * self.pace.every_ms)
-
-    def __str__(self) -> str:
-        crowd = f" --crowd {self.crowd}" if self.crowd else ""
-        return f"--writers {self.writers} --followers {self.followers} --every-ms {self.pace.every_ms:g}{crowd}"
 
 
 @dataclass

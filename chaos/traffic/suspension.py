@@ -10,11 +10,10 @@ from collections.abc import Callable, Sequence
 
 from chaos.errors import CannotRun
 from chaos.records.history import StoppedFollowerHistory, read_stopped_follower, read_writer
+from chaos.records.load import STOPPED_SECONDS
 from chaos.traffic.course_clients import StoppedFollower
 from chaos.traffic.helpers import Helper
 from chaos.traffic.processes import Traffic
-
-STOPPED_SECONDS = 45.0  # long enough to fill the follower's TCP buffer, and then to exceed the server's timeouts
 
 
 class Suspension:

@@ -4,8 +4,8 @@ import dataclasses
 import json
 from pathlib import Path
 
-from chaos.faults import ProcessIdentity
 from chaos.records.history import Delivery, Histories, ReceiverHistory, Result, Write, WriterHistory, text_of
+from chaos.records.kinds import ProcessIdentity
 from chaos.records.plan import Plan, Step
 from chaos.records.record import FaultRecord, RunRecord, StateDigest, WindowRecord
 

@@ -9,9 +9,10 @@ from pathlib import Path
 import pytest
 
 from chaos.errors import CannotRun
-from chaos.faults import FAULTS, CannotInject, ProcessIdentity, Victim
+from chaos.faults import FAULTS, CannotInject, Victim
 from chaos.hosts.inventory import Inventory, InventoryHost
 from chaos.hosts.remotes import ParamikoRemote, ProgramRemote, Remote, RemoteError, Remotes, open_remote
+from chaos.records.kinds import ProcessIdentity
 from tests.chaos.fake_hosts import HOSTS
 from tests.lab import own_lab
 

@@ -8,11 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, ProcessIdentity, Victim
+from chaos.faults import FAULTS, BaseFault, CannotInject, Injection, Victim
 from chaos.faults.lasting import Place
 from chaos.hosts.inventory import Inventory, read_inventory
 from chaos.hosts.remotes import Remotes
 from chaos.hosts.status import ClusterView
+from chaos.records.kinds import ProcessIdentity
 from chaos.waiting import retry
 from tests.lab import chaos_run
 from tests.lab.own_lab import Lab

@@ -9,11 +9,12 @@ import pytest
 from chaos.checks.verdict import Verdict, Word, check_run
 from chaos.hosts.local_inventory import inventory_of
 from chaos.records.history import Histories, read_histories
+from chaos.records.load import Load
 from chaos.records.plan import Plan
 from chaos.records.record import RunRecorder, read_record
 from chaos.runner.run import finish
 from chaos.traffic.library_clients import Mixer
-from chaos.traffic.processes import Load, Traffic
+from chaos.traffic.processes import Traffic
 from chaos.waiting import retry
 from tinysns.lessons.broken import UNLUCKY
 from tinysns.local.local_cluster import LocalCluster

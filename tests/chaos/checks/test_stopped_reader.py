@@ -10,10 +10,11 @@ import pytest
 from chaos.checks.posts import check_posts
 from chaos.checks.verdict import Word, check_run
 from chaos.records.history import StoppedFollowerHistory, read_histories
+from chaos.records.load import STOPPED_SECONDS, Load
 from chaos.records.record import RunRecord
 from chaos.traffic.course_clients import FAMILIES, is_served
-from chaos.traffic.processes import Load, Traffic
-from chaos.traffic.suspension import STOPPED_SECONDS, Suspension
+from chaos.traffic.processes import Traffic
+from chaos.traffic.suspension import Suspension
 from tests.chaos.factories import PLAN, RECORD, SEEN, S
 from tests.waiting import until
 from tinysns.local.local_cluster import LocalCluster

@@ -12,10 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from chaos.faults import FAULTS, CannotInject, Injection, ProcessIdentity, Victim, on_host
+from chaos.faults import FAULTS, CannotInject, Injection, Victim, on_host
 from chaos.faults.signals import KillAgain
 from chaos.hosts.remotes import RemoteError
 from chaos.hosts.status import ClusterView
+from chaos.records.kinds import ProcessIdentity
 from chaos.runner.preflight import read_faults
 from tests.chaos.fake_hosts import HOSTS, FakeHosts, cluster
 from tinysns.operators.status import MasterState, RouterState, SlaveState

@@ -8,10 +8,10 @@ from typing import Any, ClassVar, cast
 import pytest
 
 from chaos.faults import FAULTS, lasting
-from chaos.faults.base import Target
 from chaos.faults.lasting import Lasting, Place, undo_all
 from chaos.hosts.inventory import InventoryHost
 from chaos.hosts.remotes import RemoteError
+from chaos.records.kinds import Target
 from tests.chaos.fake_hosts import FakeHosts, cluster
 from tests.namespaces import unshare
 

@@ -11,7 +11,8 @@ from chaos.measures.downtime import Wait
 from chaos.measures.old_measures import Phases, phases
 from chaos.measures.phases import Steps, elections, steps
 from chaos.records.history import WriterHistory
-from chaos.runner.journals import JournalEntry, fetch_journals, read_journal
+from chaos.records.journal import JournalEntry, read_journal
+from chaos.runner.journals import fetch_journals
 from tests.chaos.factories import MS, WRITERS, silent
 from tests.chaos.fake_hosts import HOSTS, FakeHosts
 from tinysns.domain.events import Elected, Ended, Event

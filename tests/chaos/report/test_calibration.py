@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from chaos.measures.bootstrap import interval
+from chaos.records.load import LIGHTEST
 from chaos.report import build
 from chaos.report.summary import summary
-from chaos.runner.capacity import LIGHTEST
 from tests.chaos.factories import MS, S, append
 from tests.chaos.lasting_run import simulate_lasting
 from tests.chaos.simulated_run import SHAM_NS, SIGNAL_NS, WINDOW_NS, simulate

@@ -13,10 +13,10 @@ import chaos.report
 from chaos.checks.verdict import Word
 from chaos.cli import cli
 from chaos.errors import CannotRun
+from chaos.records.journal import JournalEntry
 from chaos.records.record import Leader, RunRecorder
 from chaos.report import build, publish
 from chaos.report.leadership import Leadership, leaderships
-from chaos.runner.journals import JournalEntry
 from tests.chaos.factories import MS, PLAN, RECORD, append, write_run
 from tests.chaos.fake_hosts import cluster
 from tinysns.domain.events import Elected

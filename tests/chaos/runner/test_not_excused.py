@@ -13,12 +13,14 @@ from chaos.checks.verdict import Verdict, Word, check_run
 from chaos.hosts.local_inventory import inventory_of
 from chaos.hosts.remotes import Remotes
 from chaos.records.history import CourseTimeline, read_histories
+from chaos.records.load import Load
 from chaos.records.plan import Plan, Step
 from chaos.records.record import FaultRecord, RunRecorder, read_record
 from chaos.runner.activity import Activity
+from chaos.runner.observer import Observer
 from chaos.runner.run import finish
 from chaos.runner.window import FaultWindow
-from chaos.traffic.processes import Load, Traffic
+from chaos.traffic.processes import Traffic
 from chaos.waiting import NotYet, retry
 from tinysns.local.local_cluster import LocalCluster
 
@@ -90,7 +92,7 @@ def roll(service: LocalCluster, folder: Path, script: str, recover_seconds: floa
     ):
         patch.setattr("chaos.faults.signals.beside_python", lambda _: str(playbook))
         traffic.prepare()
-        idle = (IdleBaseline(), Activity(folder, len(service.names)))
+        idle = (Observer(remotes.inventory, recorder), IdleBaseline(), Activity(folder, len(service.names)))
         FaultWindow(1, plan.steps[0], plan, recover_seconds, remotes, recorder, *idle, traffic, print).run()
     return check_run(plan, read_record(folder), read_histories(folder))
 

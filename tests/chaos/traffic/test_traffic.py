@@ -12,9 +12,10 @@ from chaos.checks.follows import check_follows
 from chaos.checks.posts import check_posts
 from chaos.errors import CannotRun
 from chaos.records import history
+from chaos.records.load import Load, Pace
 from chaos.records.record import RunRecord
-from chaos.traffic.library_clients import Pace, PacedWriter
-from chaos.traffic.processes import Load, Traffic
+from chaos.traffic.library_clients import PacedWriter
+from chaos.traffic.processes import Traffic
 from tests.client.double import Cluster
 from tests.waiting import until
 from tinysns.client import Limits

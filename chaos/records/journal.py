@@ -1,0 +1,30 @@
+"""Reads the journals of the hosts, which runner/journals.py has stored. All times are in the runner's clock."""
+
+import heapq
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from chaos.records.lines import EventFile
+from chaos.records.streams import Stream
+from tinysns.domain import events
+
+
+@dataclass(frozen=True, slots=True)
+class JournalEntry:
+    """One line of a host's journal."""
+
+    at_ns: int
+    host: str
+    text: str
+    event: events.Event | None = None
+
+
+def read_journal(folder: Path) -> Collection[JournalEntry]:
+    """Return the lines of all hosts in order of time; none if the runner has fetched none. Raises ValueError."""
+    files = {path.stem: EventFile(path) for path in sorted(folder.glob("events/*.jsonl"))}
+
+    def entries(host: str) -> Iterator[JournalEntry]:
+        return (JournalEntry(line.at_ns, host, *events.read(line.text)) for line in files[host].read("said"))
+
+    return Stream(lambda: heapq.merge(*map(entries, files), key=lambda entry: entry.at_ns))

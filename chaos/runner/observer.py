@@ -1,0 +1,28 @@
+"""Asks the cluster for its status during a run, and records what has changed."""
+
+from chaos.hosts.inventory import Inventory
+from chaos.hosts.status import ClusterView, look
+from chaos.records.record import RunRecorder
+
+
+class Observer:
+    """Remembers the earlier answers of one cluster."""
+
+    def __init__(self, inventory: Inventory, recorder: RunRecorder) -> None:
+        self._inventory, self._recorder = inventory, recorder
+        self._leaders: set[tuple[int, int]] = set()
+        self._hosts: dict[int, str] = {}  # by node
+
+    def look(self) -> ClusterView:
+        """Return the status of all processes."""
+        cluster = look(self._inventory)
+        self._record_leaders(cluster)
+        return cluster
+
+    def _record_leaders(self, cluster: ClusterView) -> None:
+        """Write each new pair of term and leader that the masters report."""
+        self._hosts |= {master.node: master.name for master in cluster.masters}
+        found = {(master.term, master.leader) for master in cluster.masters if master.leader}
+        for term, node in sorted(found - self._leaders):
+            self._recorder.write("leader", term=term, node=node, host=self._hosts.get(node, ""))
+        self._leaders |= found
