@@ -54,7 +54,7 @@ class BenchCluster:
 
     def leader(self) -> MasterState:
         """Wait until the cluster is healthy, and return its leader. Raises CannotRun."""
-        leader = self.wait_healthy().available
+        leader = self.wait_healthy().serving_leader
         assert leader is not None  # a healthy cluster has one
         return leader
 

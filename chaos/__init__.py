@@ -2,20 +2,20 @@
 
 The checks have a model of correct behaviour of their own, so that a bug in the service cannot hide itself.
 
-    plan.py        which fault is injected when, from a seed
-    capacity.py    how many clients this machine can run
-    faults/        how to inject, prove and undo each fault
-    window.py      injects a sham and a fault, and waits until the cluster is healthy again
-    host_clock.py  the instant of a signal, in the runner's clock
-    traffic/       the clients, one process each; probe.py measures the downtime
-    history.py     the records of the clients, read as streams (lines.py, streams.py)
-    bare*.py       the baseline: a bare gRPC server, called and killed beside the service
-    helpers.py     runs an object, such as a client, in a process of its own
-    activity.py    whether the clients of a window have done enough for a verdict
-    early_stop.py  whether the run continues
-    journal.py     the journals of the hosts
-    checks/        histories in, verdict and measures out
-    report/        verdict in, files out
+The folders are the steps of a run. Each imports only those below it (.importlinter).
+
+    cli.py      the commands; launch.py starts them, and command.py has what the benchmarks share with them
+    runner/     runs a plan, window by window, and records what happens
+    report/     verdict in, files out
+    checks/     records in, verdict out
+    measures/   records in, downtimes and waits out
+    traffic/    the clients, one process each
+    faults/     how to inject, prove and undo each fault
+    hosts/      the inventory, SSH, and the status of the processes
+    records/    the files of a run: its plan, what the runner did, the clients' histories, and the journals
+
+The report, the checks and the measures read only records. They import no SSH, gRPC or fault.
+ARCHITECTURE.md follows one kill through these files.
 """
 
 import tinysns.runtime.grpc_defaults  # noqa: F401  # before gRPC

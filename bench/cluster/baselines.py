@@ -7,8 +7,8 @@ from pathlib import Path
 
 from bench.cluster.context import Effort
 from bench.results import Sink
-from chaos.runner.baseline import BareClient, Baseline, start_server
-from chaos.runner.baseline_server import BareServer
+from chaos.runner.baseline import Baseline, BaselineClient, start_server
+from chaos.runner.baseline_server import BaselineServer
 from chaos.traffic.helpers import Helper
 
 _WRITE = b"x" * 256
@@ -17,18 +17,18 @@ _BLOCK_BYTES = 1 << 20
 
 def baseline_kill(effort: Effort, sink: Sink, folder: Path) -> None:
     """Measure downtime and longest gap of a client when the baseline server is killed and a warm spare is ready."""
-    with Baseline() as bare:
-        bare.begin()
-        kills = [bare.kill() for _ in range(effort.bare_kills)]
+    with Baseline() as baseline:
+        baseline.begin()
+        kills = [baseline.kill() for _ in range(effort.baseline_kills)]
     sink.add("baseline_kill_downtime", "ms", [kill.downtime_ms for kill in kills])
     sink.add("baseline_kill", "ms", [kill.gap_ms for kill in kills])
 
 
 def baseline_echo(effort: Effort, sink: Sink, folder: Path) -> None:
     """Measure round trips on a bidirectional stream to the baseline server, 100 a second."""
-    with start_server() as server, Helper("the baseline client", BareClient) as client:
-        client.call(BareClient.connect, 0, server.call(BareServer.listen))
-        sink.add("baseline_echo", "ms", client.call(BareClient.echo, effort.bare_echoes))
+    with start_server() as server, Helper("the baseline client", BaselineClient) as client:
+        client.call(BaselineClient.connect, 0, server.call(BaselineServer.listen))
+        sink.add("baseline_echo", "ms", client.call(BaselineClient.echo, effort.baseline_echoes))
 
 
 def baseline_fsync(effort: Effort, sink: Sink, folder: Path) -> None:
@@ -40,7 +40,7 @@ def baseline_fsync(effort: Effort, sink: Sink, folder: Path) -> None:
         os.pwrite(descriptor, b"0" * _BLOCK_BYTES, 0)
         os.fsync(descriptor)
         appends, overwrites = [], []
-        for n in range(effort.bare_writes):
+        for n in range(effort.baseline_writes):
             appends.append(_synced_ms(descriptor, _BLOCK_BYTES + n * len(_WRITE)))
             overwrites.append(_synced_ms(descriptor, n * len(_WRITE) % _BLOCK_BYTES))
     finally:

@@ -16,9 +16,9 @@ class Effort:
 
     rounds: int = 4
     kills: int = 10
-    bare_kills: int = 6
-    bare_echoes: int = 300
-    bare_writes: int = 200
+    baseline_kills: int = 6
+    baseline_echoes: int = 300
+    baseline_writes: int = 200
     idle_seconds: float = 10.0
     posting_seconds: float = 10.0
     batches: int = 800  # of 64 posts
@@ -31,9 +31,9 @@ DEPLOYED = Effort(rounds=1, kills=20, posting_seconds=20.0, batches=1600)
 QUICK = Effort(
     rounds=2,
     kills=2,
-    bare_kills=3,
-    bare_echoes=100,
-    bare_writes=50,
+    baseline_kills=3,
+    baseline_echoes=100,
+    baseline_writes=50,
     idle_seconds=3.0,
     posting_seconds=3.0,
     batches=160,

@@ -22,7 +22,7 @@ def course_streams(session: BenchContext) -> None:
     ports = {"router": session.cluster.inventory.router_addresses[0], "master": session.cluster.leader().address}
     for name, address in ports.items():
         try:
-            waits_ms, rate = complete(_measure(address, unique_name("course"), session.effort.bare_echoes))
+            waits_ms, rate = complete(_measure(address, unique_name("course"), session.effort.baseline_echoes))
         except grpc.aio.AioRpcError as e:
             raise CannotRun(f"a course client of {address} failed: {e.details()}") from e
         except TimeoutError as e:

@@ -9,7 +9,7 @@ import grpc
 from bench import accounting
 from bench.cluster.context import BenchContext
 from chaos.runner.baseline import start_server
-from chaos.runner.baseline_server import ECHO, BareServer
+from chaos.runner.baseline_server import ECHO, BaselineServer
 from chaos.runner.capacity import IdleMeter
 from chaos.traffic.helpers import Helper
 from tinysns.rpc.channels import open_channel
@@ -49,7 +49,7 @@ def idle_streams(session: BenchContext) -> None:
     Only the second thousand of timelines counts, because the first one also fills memory pools.
     """
     with start_server() as server:
-        baseline = _growth_kib(server.process.pid, server.call(BareServer.listen), ECHO, b"1")
+        baseline = _growth_kib(server.process.pid, server.call(BaselineServer.listen), ECHO, b"1")
     routers, user = session.cluster.inventory.router_addresses, "silent"
     session.cluster.log_in(user)
     first = sns_pb2.Message(username=user, msg="Set Stream").SerializeToString()

@@ -52,7 +52,7 @@ def run_kills(session: BenchContext, targets: Sequence[Target], load: Load, wind
 
 def kill_leader(session: BenchContext) -> None:
     """Kill the leader several times. Add the downtime and the longest gap of a writer and a follower for each kill."""
-    kills = run_kills(session, [Target.AVAILABLE], one_author(_EVERY_MS), _WINDOW_SECONDS)
+    kills = run_kills(session, [Target.LEADER], one_author(_EVERY_MS), _WINDOW_SECONDS)
     faults = kills.measured
 
     def add(name: str, client: Client, values: Iterable[ByClient], baseline: str = "") -> None:

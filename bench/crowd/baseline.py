@@ -7,11 +7,11 @@ import time
 import grpc
 
 from bench.crowd.graph import STAR, user
-from chaos.runner.baseline_server import BareServer, Context
+from chaos.runner.baseline_server import BaselineServer, Context
 from tinysns.wire.v1.sns_pb2 import PostPage, Posts, TimelinePost, TimelineRequest
 
 
-class CrowdBaseline(BareServer):
+class CrowdBaseline(BaselineServer):
     async def listen(self) -> str:
         address = await super().listen()
         posts = [_post(2**32 + n, user(n), "x" * 140) for n in range(20)]

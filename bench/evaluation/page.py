@@ -19,7 +19,7 @@ from chaos.report.tables import downtimes
 
 PAGE, PICTURE, MEASURES = "evaluation.md", "evaluation-timeline.svg", "evaluation.json"
 RECORDS = Path("build/evaluation")  # `latest` there is the chaos run, with its report
-TARGETS = (Target.AVAILABLE, Target.SLAVE, Target.ROUTER)
+TARGETS = (Target.LEADER, Target.SLAVE, Target.ROUTER)
 LOAD = Load(writers=1, followers=1, pace=Pace(every_ms=50), course_families=("csce438", "hw2"))
 
 

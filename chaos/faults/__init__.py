@@ -33,10 +33,10 @@ _ALL: tuple[BaseFault, ...] = (
     *(KillOnce(target) for target in Target),
     *(KillAgain(target) for target in Target),
     *(Pause(target) for target in Target),
-    *(Restart(target) for target in (Target.AVAILABLE, Target.STANDBY, Target.READER, Target.ROUTER)),
-    *(Minority(target) for target in (Target.AVAILABLE, Target.STANDBY)),
-    *(fault(target) for fault in _OF_HOSTS for target in (Target.AVAILABLE, Target.STANDBY)),
+    *(Restart(target) for target in (Target.LEADER, Target.STANDBY, Target.READER, Target.ROUTER)),
+    *(Minority(target) for target in (Target.LEADER, Target.STANDBY)),
+    *(fault(target) for fault in _OF_HOSTS for target in (Target.LEADER, Target.STANDBY)),
     *(fault(Target.READER) for fault in _OF_HOSTS if fault not in (Split, Partial)),  # these two separate voters
-    *(fault(Target.AVAILABLE) for fault in (DisksSlow, Blackout, Rolling)),  # these affect all hosts
+    *(fault(Target.LEADER) for fault in (DisksSlow, Blackout, Rolling)),  # these affect all hosts
 )
 FAULTS: dict[tuple[str, str], BaseFault] = {(fault.kind, fault.target): fault for fault in _ALL}

@@ -84,7 +84,7 @@ class BaseFault(ABC):
 
     def choose(self, cluster: ClusterView, choice: float) -> Victim:
         """Choose the target process. `choice` (0 to 1) selects one of several. Raises CannotInject."""
-        if cluster.available is None:
+        if cluster.serving_leader is None:
             raise CannotInject("no master leads")
         host = pick(cluster.with_role(self.target), choice).name
         if not (before := cluster.process(self.target, host)).pid:
@@ -120,7 +120,7 @@ class BaseFault(ABC):
             return f"{who} is not back"
         if self.target.is_master and after.incarnation <= was.incarnation:
             return f"{who} has a new pid but not a higher incarnation than {was.incarnation}"
-        if self.target is Target.AVAILABLE and after.term <= was.term:
+        if self.target is Target.LEADER and after.term <= was.term:
             return f"the cluster is not in a higher term than {was.term}"
         return "; ".join(cluster.problems())
 

@@ -37,7 +37,7 @@ class ClusterView(ClusterStatus):
     """The status of all processes of an inventory."""
 
     @property
-    def available(self) -> MasterState | None:
+    def serving_leader(self) -> MasterState | None:
         """The leader with the newest term, if it serves."""
         return max((m for m in self.masters if m.leads and m.serving), key=lambda m: m.term, default=None)
 
@@ -71,8 +71,8 @@ class ClusterView(ClusterStatus):
         return sum(now.pid != was.pid for was, now in zip(before.masters, self.masters, strict=True))
 
     def _role(self, master: MasterState) -> Target:
-        if master is self.available:
-            return Target.AVAILABLE
+        if master is self.serving_leader:
+            return Target.LEADER
         return Target.READER if master.name in self.readers else Target.STANDBY
 
 

@@ -95,7 +95,7 @@ def over_budget(budgets_ms: Mapping[str, float], faults: Iterable[OldMeasures]) 
         fault, crowd = old.checked.fault, old.checked.waits.crowd_ms
         of_library_ms = [ms for client, ms in old.gaps_ms.items() if client is not Client.COURSE]
         gap_ms = max((*of_library_ms, crowd.last if crowd else 0))
-        if (budget_ms := budgets_ms.get(fault.kind, 0)) and gap_ms - fault.bare_ms > budget_ms:
+        if (budget_ms := budgets_ms.get(fault.kind, 0)) and gap_ms - fault.baseline_wait_ms > budget_ms:
             yield (
                 f"window {fault.window}, {fault.label}: a client had a gap of {gap_ms:.0f} ms,"
                 f" the budget is {budget_ms:.0f} ms"

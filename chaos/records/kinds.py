@@ -10,7 +10,8 @@ from enum import Enum, StrEnum, auto
 class Target(StrEnum):
     """The role of a process. For faults of a whole host, it selects the host."""
 
-    AVAILABLE = "available"
+    LEADER = "available"
+    AVAILABLE = LEADER  # the assignment's name
     STANDBY = "standby"
     READER = "reader"  # a master without a vote
     SLAVE = "slave"
@@ -18,7 +19,7 @@ class Target(StrEnum):
 
     @property
     def is_master(self) -> bool:
-        return self in (Target.AVAILABLE, Target.STANDBY, Target.READER)
+        return self in (Target.LEADER, Target.STANDBY, Target.READER)
 
     @property
     def unit(self) -> str:

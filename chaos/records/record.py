@@ -37,7 +37,7 @@ class FaultRecord:
     evidence: str = ""  # output of the host that proves the fault
     waited_for: str = ""  # what recovered last
     others: str = ""  # other hosts with the same fault, separated by blanks
-    bare_ms: float = 0.0  # the longest wait of the baseline's client in this time
+    baseline_wait_ms: float = 0.0  # the longest wait of the baseline's client in this time
     pace: float = 1.0  # of the machine, see Baseline.pace
     signal_ns: int = 0  # when the host began the fault; 0: not recorded
     sham_ns: int = 0  # when the host sent signal 0, just before; 0: not recorded
@@ -144,6 +144,7 @@ class RunRecorder(Recorder):
         flat: dict[str, Field] = {}
         for key, value in asdict(fault).items():
             flat |= {f"{key}_{k}": v for k, v in value.items()} if isinstance(value, dict) else {key: value}
+        flat["bare_ms"] = flat.pop("baseline_wait_ms")  # its name in files
         self.write("fault", **flat)
 
 
@@ -165,7 +166,7 @@ def read_record(folder: Path) -> RunRecord:
         "clients": [line["name"] for line in events["client"]],
         "baseline_kills_ms": [line["ms"] for line in events["floor"]],
         "baseline_downtimes_ms": [line["downtime_ms"] for line in events["floor"] if "downtime_ms" in line],
-        "faults": [line | _process(line, "before") | _process(line, "after") for line in faults.values()],
+        "faults": [_fault_fields(line) for line in faults.values()],
         "windows": [WindowRecord(end["number"], begins_ns[end["number"]], end["t"]) for end in events["window over"]],
         "left_out": [line["sentence"] for line in events["left out"]],
         "leaders": [line | {"at_ns": line["t"]} for line in events["leader"]],
@@ -177,6 +178,10 @@ def read_record(folder: Path) -> RunRecord:
     return replace(msgspec.convert(fields, RunRecord), journal=read_journal(folder))
 
 
-def _process(fault: Mapping[str, Any], name: str) -> dict[str, ProcessIdentity]:
-    """Return a field that `RunRecorder.fault` has flattened."""
-    return {name: ProcessIdentity(*(fault.get(f"{name}_{key}", 0) for key in ("pid", "incarnation", "term")))}
+def _fault_fields(line: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields of a fault that `RunRecorder.fault` has written."""
+
+    def process(name: str) -> ProcessIdentity:
+        return ProcessIdentity(*(line.get(f"{name}_{key}", 0) for key in ("pid", "incarnation", "term")))
+
+    return {**line, "before": process("before"), "after": process("after"), "baseline_wait_ms": line.get("bare_ms", 0)}

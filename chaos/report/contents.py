@@ -4,7 +4,7 @@ Three measures show what a client waits without a real fault. Each answers anoth
 
     sham        What does the measure itself cost? The runner sends signal 0, and measures as after a kill.
     no fault    How long do clients wait anyway? These are the longest waits before, between and after the faults.
-    baseline    How fast can a failover be on this machine? The runner kills a bare server instead of a master.
+    baseline    How fast can a failover be on this machine? The runner kills an empty server instead of a master.
 
 chaos/measures/downtime.py defines a wait and the downtime.
 """

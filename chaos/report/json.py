@@ -133,8 +133,8 @@ def _fault(run: Run, measures: old.OldMeasures) -> dict[str, object]:
         "gap_before_ms": round(measures.gap_before_ms, 3),
         "calm_ms": round(measures.gap_before_ms, 3),
         "phases_ms": asdict(measures.phases) if measures.phases else None,
-        "baseline_wait_ms": fault.bare_ms,
-        "bare_ms": fault.bare_ms,
+        "baseline_wait_ms": fault.baseline_wait_ms,
+        "bare_ms": fault.baseline_wait_ms,
         "pace": fault.pace,
         "window": fault.window,
         "window_seconds": {

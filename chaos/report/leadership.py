@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from chaos.measures.phases import elections
+from chaos.records.kinds import Target
 from chaos.records.record import FaultRecord, RunRecord
 
 _ENDS_AT_ONCE = ("kill", "kill-again", "minority", "pause", "power", "blackout")  # the leader does nothing after these
@@ -43,7 +44,7 @@ def _end_ns(faults: Sequence[FaultRecord], host: str, since_ns: int, replaced_ns
     """Return the time of the fault that ended this leader, or else the time at which the others gave it up."""
     begun = bisect_right(faults, replaced_ns, key=lambda fault: fault.asked_ns)
     for fault in faults[begun - 1 : begun]:
-        ends_leader = (fault.host, fault.target) == (host, "available") and fault.kind in _ENDS_AT_ONCE
+        ends_leader = (fault.host, fault.target) == (host, Target.LEADER) and fault.kind in _ENDS_AT_ONCE
         if ends_leader and since_ns <= fault.asked_ns <= replaced_ns <= (fault.recovered_ns or replaced_ns):
             return min(fault.at_ns, replaced_ns)
     return replaced_ns

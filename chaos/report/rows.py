@@ -8,9 +8,9 @@ from statistics import median
 from chaos.measures.costs import CheckedFault, Waits
 from chaos.measures.recovery import Outcome
 from chaos.measures.waits import ByClient, Client
-from chaos.records.kinds import fault_name
+from chaos.records.kinds import Target, fault_name
 
-LEADER_KILLS = fault_name("kill", "available")
+LEADER_KILLS = fault_name("kill", Target.LEADER)
 NO_FAULT = "no fault"
 BASELINE = "baseline"
 

@@ -1,4 +1,4 @@
-"""The baseline: a bare gRPC server with a warm spare, which is called and killed beside the service.
+"""The baseline: a gRPC server that stores nothing, with a warm spare, which is called and killed beside the service.
 
 The waits of its client show how long this machine delays any client, and so the pace of the machine. On a slow machine,
 the service gets more time to recover.
@@ -17,7 +17,7 @@ from typing import Self
 import grpc
 
 from chaos.measures.downtime import NEVER, NS_PER_MS, Wait, downtime_ms, longest_ns
-from chaos.runner.baseline_server import CALL, ECHO, BareServer
+from chaos.runner.baseline_server import CALL, ECHO, BaselineServer
 from chaos.traffic.helpers import Helper
 from chaos.traffic.probe import QUICK_SECONDS
 from tinysns.domain import pace
@@ -48,7 +48,7 @@ class Baseline:
 
     def __enter__(self) -> Self:
         self._servers = [start_server(), start_server()]
-        self._client = Helper("the baseline client", BareClient)
+        self._client = Helper("the baseline client", BaselineClient)
         self._calls: list[Wait] = []  # each from when it was due
         self._worked_ns = 0.0
         self.kills = 0
@@ -65,8 +65,8 @@ class Baseline:
     def begin(self) -> None:
         """Connect the client, and start its calls. Raises CannotRun if a process has ended."""
         for n, server in enumerate(self._servers):
-            self._client.call(BareClient.connect, n, server.call(BareServer.listen))
-        self._client.call(BareClient.start)
+            self._client.call(BaselineClient.connect, n, server.call(BaselineServer.listen))
+        self._client.call(BaselineClient.start)
         self._began = time.monotonic()
 
     def forget_calls(self) -> None:
@@ -91,7 +91,7 @@ class Baseline:
 
     def kill(self) -> BaselineKill:
         """Kill the server in use, and start a new one. Raises CannotRun."""
-        self._client.call(BareClient.set_quick, True)
+        self._client.call(BaselineClient.set_quick, True)
         time.sleep(_FAULT_FREE_SECONDS)  # calls without a fault
         victim = self.kills % len(self._servers)  # after each kill, the client uses the other server
         self.kills += 1
@@ -100,11 +100,11 @@ class Baseline:
         time.sleep(pace.FAILOVER_SECONDS)  # the measure
         self._servers[victim].kill()
         self._servers[victim] = start_server()
-        self._client.call(BareClient.connect, victim, self._servers[victim].call(BareServer.listen))
+        self._client.call(BaselineClient.connect, victim, self._servers[victim].call(BaselineServer.listen))
         end_ns = time.monotonic_ns()
-        self._client.call(BareClient.set_quick, False)
+        self._client.call(BaselineClient.set_quick, False)
         while (found_ms := downtime_ms(self._calls_between(killed_ns, NEVER), killed_ns)) is None:
-            self._client.call(BareClient.set_quick, False)  # waits for another answer
+            self._client.call(BaselineClient.set_quick, False)  # waits for another answer
         gap_ns = longest_ns([call.ended_ns for call in self._calls], killed_ns, end_ns)
         return BaselineKill(found_ms, gap_ns / NS_PER_MS)
 
@@ -113,7 +113,7 @@ class Baseline:
         return [call for call in self._calls if call.began_ns < end_ns and call.ended_ns > begin_ns]
 
     def _fetch_calls(self) -> None:
-        for call in self._client.call(BareClient.calls):
+        for call in self._client.call(BaselineClient.calls):
             since_ns = self._calls[-1].ended_ns if self._calls else call.began_ns
             self._worked_ns += (call.ended_ns - since_ns) * _pace_of(call)
             self._calls.append(call)
@@ -123,11 +123,11 @@ def _pace_of(call: Wait) -> float:
     return _FULL_PACE_NS / max(_FULL_PACE_NS, call.ended_ns - call.began_ns)
 
 
-def start_server() -> Helper[BareServer]:
-    return Helper("the baseline server", BareServer)
+def start_server() -> Helper[BaselineServer]:
+    return Helper("the baseline server", BaselineServer)
 
 
-class BareClient:
+class BaselineClient:
     """The client of the baseline. It runs in a helper process."""
 
     def __init__(self) -> None:

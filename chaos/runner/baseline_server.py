@@ -1,4 +1,4 @@
-"""The bare gRPC server of the baseline. It runs in a helper process, without any code of the service.
+"""The gRPC server of the baseline. It runs in a helper process, without any code of the service.
 
 It holds as much memory as a master, because the kernel needs time to free the memory of a killed process.
 """
@@ -10,7 +10,7 @@ from pathlib import Path
 
 import grpc
 
-CALL, ECHO = "/bare/Call", "/bare/Echo"
+CALL, ECHO = "/baseline/Call", "/baseline/Echo"
 _RESIDENT_MIB = 50  # like a new master
 
 Context = grpc.aio.ServicerContext[bytes, bytes]
@@ -37,7 +37,7 @@ def _fill_up() -> bytearray:
     return ballast
 
 
-class BareServer:
+class BaselineServer:
     async def listen(self) -> str:
         """Start to serve, and return the address."""
         self._ballast, self._server = _fill_up(), grpc.aio.server()
@@ -45,7 +45,7 @@ class BareServer:
             "Call": grpc.unary_unary_rpc_method_handler(_answer),
             "Echo": grpc.stream_stream_rpc_method_handler(_echo),
         }
-        self._server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler("bare", handlers),))
+        self._server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler("baseline", handlers),))
         port = self._server.add_insecure_port("127.0.0.1:0")
         await self._server.start()
         return f"127.0.0.1:{port}"

@@ -1,21 +1,19 @@
-"""Asks the cluster for its status during a run, and records what has changed."""
+"""Records what has changed in each status of the cluster that the runner gets."""
 
-from chaos.hosts.inventory import Inventory
-from chaos.hosts.status import ClusterView, look
+from chaos.hosts.status import ClusterView
 from chaos.records.record import RunRecorder
 
 
 class Observer:
     """Remembers the earlier answers of one cluster."""
 
-    def __init__(self, inventory: Inventory, recorder: RunRecorder) -> None:
-        self._inventory, self._recorder = inventory, recorder
+    def __init__(self, recorder: RunRecorder) -> None:
+        self._recorder = recorder
         self._leaders: set[tuple[int, int]] = set()
         self._hosts: dict[int, str] = {}  # by node
 
-    def look(self) -> ClusterView:
-        """Return the status of all processes."""
-        cluster = look(self._inventory)
+    def see(self, cluster: ClusterView) -> ClusterView:
+        """Record what is new in this status, and return it."""
         self._record_leaders(cluster)
         return cluster
 

@@ -69,7 +69,7 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         name = f"chaos-{folder.name}"
         masters = [host.master for host in inventory.masters]
         recorder = stack.enter_context(_recording(folder))
-        bare = stack.enter_context(Baseline())
+        baseline = stack.enter_context(Baseline())
         load = replace(options.load, probe=True)
         traffic = stack.enter_context(Traffic(folder, name, inventory.router_addresses, load, masters=masters))
         _write_start(recorder, inventory, name)
@@ -84,11 +84,11 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         recorder.write("traffic")
         traffic.start()
         began_ns = time.monotonic_ns()
-        bare.begin()
-        observer, activity = Observer(inventory, recorder), Activity(folder, len(masters))
-        shared = (plan, options.recover_seconds, remotes, recorder, observer, bare, activity)
+        baseline.begin()
+        observer, activity = Observer(recorder), Activity(folder, len(masters))
+        shared = (plan, options.recover_seconds, remotes, recorder, observer, baseline, activity)
         steps = enumerate(plan.steps, 1)
-        watch = Watch(lambda: (*traffic.clients.values(), *bare.helpers))
+        watch = Watch(lambda: (*traffic.clients.values(), *baseline.helpers))
         windows = (FaultWindow(n, step, *shared, traffic, on_progress, watch) for n, step in steps)
         routers = inventory.router_addresses if options.load.stopped_follower else ()
         suspension, meter = Suspension(traffic, routers, on_progress), IdleMeter()
@@ -137,7 +137,7 @@ def _run_windows(windows: Iterable[FaultWindow], early_stop: EarlyStop, suspensi
 
 
 def _write_start(recorder: RunRecorder, inventory: Inventory, name: str) -> None:
-    available = look(inventory).available
+    leader = look(inventory).serving_leader
     recorder.write(
         "started",
         run=name,
@@ -150,7 +150,7 @@ def _write_start(recorder: RunRecorder, inventory: Inventory, name: str) -> None
         doors=" ".join(f"{host.router}={host.name}" for host in (*inventory.routers, *inventory.backup_routers)),
         policy=complete(routing_policy(inventory)),
         revision=revision(),
-        release=available.release if available else "",
+        release=leader.release if leader else "",
         command=shlex.join(("sns-chaos", *sys.argv[1:])),
     )
 

@@ -16,7 +16,7 @@ from chaos.faults.base import WRITE_SECONDS
 from chaos.faults.signals import sham
 from chaos.hosts.clock import HostClock, read_clock
 from chaos.hosts.remotes import RemoteError, Remotes
-from chaos.hosts.status import ClusterView
+from chaos.hosts.status import ClusterView, look
 from chaos.records.kinds import kind_name
 from chaos.records.plan import Plan, Step
 from chaos.records.record import FaultRecord, RunRecorder
@@ -48,7 +48,7 @@ class FaultWindow:
     remotes: Remotes
     recorder: RunRecorder
     observer: Observer
-    bare: Baseline
+    baseline: Baseline
     activity: Activity
     traffic: Traffic
     on_progress: Callable[[str], None]
@@ -64,8 +64,8 @@ class FaultWindow:
         begin, begin_ns, seconds = time.monotonic(), time.monotonic_ns(), self.plan.window_seconds
         self.recorder.write("window", number=self.number)
         recorded_ns = time.monotonic_ns()
-        self.bare.forget_calls()
-        retry(lambda: self._look().healthy(), HEALTHY_SECONDS, clock=self.bare.clock)
+        self.baseline.forget_calls()
+        retry(lambda: self._look().healthy(), HEALTHY_SECONDS, clock=self.baseline.clock)
         try:
             fault = self._inject(begin + seconds * self.step.offset)
         except (CannotInject, RemoteError, NotYet) as e:
@@ -73,16 +73,16 @@ class FaultWindow:
         now_ns = time.monotonic_ns()
         fault = replace(
             fault,
-            bare_ms=self.bare.longest_wait_ms(fault.asked_ns or begin_ns, fault.recovered_ns or now_ns),
-            pace=self.bare.pace(begin_ns, now_ns),
+            baseline_wait_ms=self.baseline.longest_wait_ms(fault.asked_ns or begin_ns, fault.recovered_ns or now_ns),
+            pace=self.baseline.pace(begin_ns, now_ns),
         )
         self.watch.check()  # without its clients, a cluster can look as if it had failed
         self.recorder.fault(fault)
         self.on_progress(self._line(fault))
-        if self.bare.kills < _BASELINE_KILLS and (
-            not self.bare.kills or time.monotonic() + KILL_SECONDS < begin + seconds
+        if self.baseline.kills < _BASELINE_KILLS and (
+            not self.baseline.kills or time.monotonic() + KILL_SECONDS < begin + seconds
         ):
-            killed = self.bare.kill()
+            killed = self.baseline.kill()
             self.recorder.write("floor", ms=killed.gap_ms, downtime_ms=killed.downtime_ms)
         self.watch.sleep(begin + seconds - time.monotonic())
         if not fault.problem:
@@ -102,14 +102,14 @@ class FaultWindow:
                 raise NotYet(missing)
 
         with contextlib.suppress(NotYet):  # the verdict reports it
-            retry(attempt, _ACTIVITY_SECONDS + back_off_seconds, clock=self.bare.clock)
+            retry(attempt, _ACTIVITY_SECONDS + back_off_seconds, clock=self.baseline.clock)
 
     def _inject(self, at: float) -> FaultRecord:
         fault = FAULTS[self.step.kind, self.step.target]
         self.watch.sleep(at - _LEAD_SECONDS - time.monotonic())
         # On a busy machine, a healthy master may answer too late.
         victim = retry(
-            lambda: fault.choose(self._look(), self.step.choice), HEALTHY_SECONDS, CannotInject, self.bare.clock
+            lambda: fault.choose(self._look(), self.step.choice), HEALTHY_SECONDS, CannotInject, self.baseline.clock
         )
         clock = read_clock(self.remotes[victim.host])
         self.traffic.set_probe_quick(True)
@@ -124,7 +124,7 @@ class FaultWindow:
         except Unfinished as e:
             done_ns = time.monotonic_ns()
             try:
-                retry(lambda: self._look().healthy(), self.recover_seconds, clock=self.bare.clock)
+                retry(lambda: self._look().healthy(), self.recover_seconds, clock=self.baseline.clock)
             except NotYet as unhealthy:  # the service has failed, not the runner
                 record = self._record(fault, victim, Injection(asked_ns, done_ns, "", ""))
                 return replace(record, problem=f"{e}; {unhealthy}")
@@ -140,7 +140,7 @@ class FaultWindow:
             nonlocal goal, waited_for
             cluster = self._look()
             if not (missing := fault.missing(cluster, victim)):
-                goal = goal or (cluster.available.applied_index if cluster.available else 0)
+                goal = goal or (cluster.serving_leader.applied_index if cluster.serving_leader else 0)
                 missing = _not_caught_up(cluster, goal)
             if missing:
                 waited_for = missing
@@ -148,7 +148,7 @@ class FaultWindow:
             return cluster
 
         try:
-            cluster = retry(recovered, self.recover_seconds, clock=self.bare.clock)
+            cluster = retry(recovered, self.recover_seconds, clock=self.baseline.clock)
         except NotYet as e:
             return replace(record, problem=str(e))
         return replace(
@@ -185,7 +185,7 @@ class FaultWindow:
 
         def committed() -> None:
             nonlocal first_index
-            if (leader := self._look().available) is None:
+            if (leader := self._look().serving_leader) is None:
                 raise NotYet("no master leads")
             first_index = first_index or leader.commit_index
             if leader.commit_index <= first_index:
@@ -225,7 +225,7 @@ class FaultWindow:
 
     def _look(self) -> ClusterView:
         self.watch.check()
-        return self.observer.look()
+        return self.observer.see(look(self.remotes.inventory))
 
     def _line(self, fault: FaultRecord) -> str:
         where = f"window {self.number} of {len(self.plan.steps)}: {fault.label}"

@@ -1,7 +1,7 @@
 """Runs an object in a helper process, so that it does not share an interpreter with the runner.
 
-    with Helper("the baseline server", BareServer) as server:
-        address = server.call(BareServer.listen)
+    with Helper("the baseline server", BaselineServer) as server:
+        address = server.call(BaselineServer.listen)
 
 Arguments and results are pickled. The process ends with its connection, so it does not outlive a runner that crashes.
 It also ends if its object calls `give_up`. A `Watch` notices that between calls.

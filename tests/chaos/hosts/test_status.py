@@ -36,5 +36,5 @@ async def test_each_process_is_asked_at_its_address_in_the_inventory() -> None:
     ]
     assert [slave.name for slave in cluster.slaves] == ["h1", "h2", "h3"]
     assert [slave.master_pid for slave in cluster.slaves] == [MASTER_PID] * 3
-    assert (cluster.available, cluster.term) == (cluster.masters[0], 1)
+    assert (cluster.serving_leader, cluster.term) == (cluster.masters[0], 1)
     assert "the master h2 does not answer: nothing listens there" in cluster.problems()[0]

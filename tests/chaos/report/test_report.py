@@ -17,6 +17,7 @@ from chaos.records.journal import JournalEntry
 from chaos.records.record import Leader, RunRecorder
 from chaos.report import build, publish
 from chaos.report.leadership import Leadership, leaderships
+from chaos.runner.observer import Observer
 from tests.chaos.factories import MS, PLAN, RECORD, append, write_run
 from tests.chaos.fake_hosts import cluster
 from tinysns.domain.events import Elected
@@ -97,7 +98,7 @@ def test_a_leader_on_a_host_that_was_replaced_is_named_by_its_host(tmp_path: Pat
     view = cluster(leader=1)
     masters = tuple(dataclasses.replace(m, node=m.node + 4, leader=m.leader + 4) for m in view.masters)
     recorder = RunRecorder(tmp_path)
-    recorder.leaders(dataclasses.replace(view, masters=masters))
+    Observer(recorder).see(dataclasses.replace(view, masters=masters))
     recorder.close()
     run = build(tmp_path)
     assert [leader.host for leader in leaderships(run.record)] == ["h1"]

@@ -10,15 +10,15 @@ import pytest
 PARTS = """
 import sys
 from chaos import cli, launch
-from chaos.runner.baseline_server import BareServer
+from chaos.runner.baseline_server import BaselineServer
 from chaos.runner.capacity import IdleMeter
 from chaos.traffic.helpers import Helper
 from chaos.report.rendering import machine
 
 assert 0 <= IdleMeter().idle_cores() <= IdleMeter().cores
 assert "GiB" in machine()
-with Helper("the baseline server", BareServer) as server:
-    server.call(BareServer.listen)
+with Helper("the baseline server", BaselineServer) as server:
+    server.call(BaselineServer.listen)
 sys.platform = "darwin"
 launch.main()
 """

@@ -92,7 +92,7 @@ def roll(service: LocalCluster, folder: Path, script: str, recover_seconds: floa
     ):
         patch.setattr("chaos.faults.signals.beside_python", lambda _: str(playbook))
         traffic.prepare()
-        idle = (Observer(remotes.inventory, recorder), IdleBaseline(), Activity(folder, len(service.names)))
+        idle = (Observer(recorder), IdleBaseline(), Activity(folder, len(service.names)))
         FaultWindow(1, plan.steps[0], plan, recover_seconds, remotes, recorder, *idle, traffic, print).run()
     return check_run(plan, read_record(folder), read_histories(folder))
 
