@@ -1,7 +1,7 @@
 """Gives a run one of four verdicts, with its reasons.
 
     fail        a guarantee was broken: a post was lost, duplicated or out of order, a follow was wrong, masters
-                disagree, a target did not recover, or a fault harmed another process
+                disagree, a target did not recover, or a process ended without a fault
     too slow    no guarantee was broken, but clients waited longer than the budget for this kind of fault allows
     no verdict  nothing was wrong, but the run did not test everything (coverage.py)
     pass        everything was tested, and nothing was wrong
@@ -18,6 +18,7 @@ from chaos.checks.agreement import different_states, two_leaders
 from chaos.checks.course_posts import CoursePosts, check_course
 from chaos.checks.coverage import by_window, coverage_gaps
 from chaos.checks.delivery import Delivered
+from chaos.checks.ends import Crash, crashes
 from chaos.checks.follows import check_follows
 from chaos.checks.posts import check_posts
 from chaos.checks.timelines import Finding
@@ -50,6 +51,8 @@ class Verdict:
     faults: tuple[CheckedFault, ...]
     between_faults: tuple[Waits, ...]
     stopped_followers: tuple[str, ...]  # a sentence for each of their first wrong posts
+    not_recovered: tuple[str, ...]  # a sentence for each such fault
+    crashes: tuple[Crash, ...]
 
 
 def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
@@ -62,20 +65,24 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     posts = by_window(record, (write.answered_ns for write in seen.acknowledged))
     faults, between = measure(plan, record, seen, posts)
     stopped = tuple(f"{finding.text}: {finding.sentence}" for finding in timelines.of_stopped_followers[:3])
+    not_recovered, crashed = tuple(_not_recovered(record)), crashes(record)
     failures = (
         *_wrong_posts(delivered, course),
         *(f"{len(follows)} follows are wrong, the first is {f.text}: {f.sentence}" for f in follows[:1]),
         *stopped,
         *leaders,
         *states,
-        *_not_recovered(record),
+        *not_recovered,
+        *(crash.sentence for crash in crashed),
     )
     waits_ms = {checked.fault.window: checked.waits.longest_ms.get(Client.WRITES, 0) for checked in faults}
     slow = tuple(over_budget(plan.budgets_ms, old_measures(faults, seen, record.began_ns)))
     missing = coverage_gaps(plan, record, seen, posts, waits_ms)
     word = Word.FAIL if failures else Word.TOO_SLOW if slow else Word.NO_VERDICT if missing else Word.PASS
     reasons = (*failures, *slow, *missing)
-    return Verdict(word, reasons, delivered, course, follows, leaders, states, faults, between, stopped)
+    return Verdict(
+        word, reasons, delivered, course, follows, leaders, states, faults, between, stopped, not_recovered, crashed
+    )
 
 
 def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:

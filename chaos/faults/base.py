@@ -28,7 +28,6 @@ class Victim:
 
     host: str
     before: ProcessIdentity
-    bystander: ProcessIdentity = field(default_factory=ProcessIdentity)  # must not change: the master of a killed slave
     apart_from: tuple[str, ...] = ()  # hosts that the fault separates it from; empty: all others
     together_with: tuple[str, ...] = ()  # more hosts that get the fault
     pids: Mapping[str, tuple[int, int]] = field(default_factory=dict)  # of master and slave by host, for `minority`
@@ -89,11 +88,8 @@ class BaseFault(ABC):
         host = pick(cluster.with_role(self.target), choice).name
         if not (before := cluster.process(self.target, host)).pid:
             raise CannotInject(f"the {self.target.noun} of {host} does not answer")
-        master = cluster.process(Target.STANDBY, host) if self.target is Target.SLAVE else ProcessIdentity()
-        if self.target is Target.SLAVE and not master.pid:  # its pid is needed to check that it outlives its slave
-            raise CannotInject(f"the master of {host} does not answer")
         others = dict.fromkeys(state.name for role in self.also_affects for state in cluster.with_role(role))
-        return Victim(host, before, master, together_with=tuple(name for name in others if name != host))
+        return Victim(host, before, together_with=tuple(name for name in others if name != host))
 
     @abstractmethod
     def inject(self, remotes: Remotes, victim: Victim, undo_seconds: float = 0) -> Injection:
@@ -113,10 +109,7 @@ class BaseFault(ABC):
         """Return "" once the target has recovered, and the fault is proved. Until then, return what is missing."""
         after, who = self.after(cluster, victim), f"the {self.target.noun} of {victim.host}"
         was = victim.before
-        if not after.pid or (after.pid, after.incarnation) == (
-            was.pid,
-            was.incarnation,
-        ):  # pids can repeat after a boot
+        if not after.pid or after.is_same(was):
             return f"{who} is not back"
         if self.target.is_master and after.incarnation <= was.incarnation:
             return f"{who} has a new pid but not a higher incarnation than {was.incarnation}"
@@ -127,7 +120,3 @@ class BaseFault(ABC):
     def after(self, cluster: ClusterView, victim: Victim) -> ProcessIdentity:
         """Return the process that has the target's place after the fault, for the proof."""
         return cluster.process(self.target, victim.host)
-
-    def harm(self, cluster: ClusterView, victim: Victim) -> str:
-        """Return "", or what the fault has done to other processes than its target."""
-        return ""

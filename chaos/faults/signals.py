@@ -40,17 +40,6 @@ class KillOnce(BaseFault):
         evidence = ", ".join((f"SIGKILL to pid {victim.before.pid}", *others))
         return Injection(asked_ns, time.monotonic_ns(), first.strip(), evidence)
 
-    def harm(self, cluster: ClusterView, victim: Victim) -> str:
-        was = victim.bystander
-        master = cluster.process(Target.STANDBY, victim.host)
-        if not was.pid or (master.pid, master.incarnation) == (was.pid, was.incarnation):
-            return ""
-        return (
-            f"the master of {victim.host} did not outlive its slave:"
-            f" pid {was.pid}, incarnation {was.incarnation} before,"
-            f" pid {master.pid}, incarnation {master.incarnation} after"
-        )
-
 
 class KillAgain(KillOnce):
     kind = "kill-again"

@@ -18,6 +18,7 @@ class JournalEntry:
     host: str
     text: str
     event: events.Event | None = None
+    pid: int = 0  # of the process that wrote it; 0: unknown
 
 
 def read_journal(folder: Path) -> Collection[JournalEntry]:
@@ -25,6 +26,6 @@ def read_journal(folder: Path) -> Collection[JournalEntry]:
     files = {path.stem: EventFile(path) for path in sorted(folder.glob("events/*.jsonl"))}
 
     def entries(host: str) -> Iterator[JournalEntry]:
-        return (JournalEntry(line.at_ns, host, *events.read(line.text)) for line in files[host].read("said"))
+        return (JournalEntry(line.at_ns, host, *events.read(line.text), line.pid) for line in files[host].read("said"))
 
     return Stream(lambda: heapq.merge(*map(entries, files), key=lambda entry: entry.at_ns))

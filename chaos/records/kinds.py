@@ -3,6 +3,7 @@
 The checks and the report know a fault only from here. chaos/faults injects it.
 """
 
+import math
 from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 
@@ -44,6 +45,9 @@ class ProcessIdentity:
     incarnation: int = 0
     term: int = 0
 
+    def is_same(self, other: "ProcessIdentity") -> bool:
+        return (self.pid, self.incarnation) == (other.pid, other.incarnation)  # pids can repeat after a boot
+
 
 class Reach(Enum):
     """The processes that a fault can affect, on each host that has it."""
@@ -72,21 +76,30 @@ class Kind:
 
     description: str
     disconnects: Reach = Reach.NONE  # course clients may lose their connections to these processes
+    ends: Reach = Reach.NONE  # these processes may end, until the cluster has recovered
+    max_ends: float = 1  # of each of them
 
 
 _KINDS = {
-    "kill": Kind("The process is killed with SIGKILL.", disconnects=Reach.TARGET),
+    "kill": Kind("The process is killed with SIGKILL.", disconnects=Reach.TARGET, ends=Reach.TARGET),
     "kill-again": Kind(
         "The process is killed, and then its next three successors, each at a later stage of its start.",
         disconnects=Reach.TARGET,
+        ends=Reach.TARGET,
+        max_ends=4,
     ),
-    "pause": Kind("The process hangs (SIGSTOP). Its supervisor may replace it.", disconnects=Reach.TARGET),
+    "pause": Kind(
+        "The process hangs (SIGSTOP). Its supervisor may replace it.", disconnects=Reach.TARGET, ends=Reach.TARGET
+    ),
     "restart": Kind(
-        "systemd restarts the unit of the process. A slave's unit includes its master.", disconnects=Reach.UNIT
+        "systemd restarts the unit of the process. A slave's unit includes its master.",
+        disconnects=Reach.UNIT,
+        ends=Reach.UNIT,
     ),
     "minority": Kind(
         "As many voters as the cluster survives are killed and stay down: two of five. The others must commit writes.",
         disconnects=Reach.UNIT,
+        ends=Reach.UNIT,
     ),
     "link": Kind(
         "All packets of the service from and to the host are dropped, as if its network card were off. SSH stays up.",
@@ -108,25 +121,41 @@ _KINDS = {
     "narrow": Kind(
         "The host sends at most 1 Mbit/s. Packets wait for up to 400 ms, then they are dropped.", disconnects=Reach.HOST
     ),
-    "disk-full": Kind("The data disk is full."),
-    "inodes": Kind("The data disk accepts no new files, although it has free space."),
+    "disk-full": Kind("The data disk is full.", ends=Reach.TARGET, max_ends=math.inf),
+    "inodes": Kind(
+        "The data disk accepts no new files, although it has free space.", ends=Reach.TARGET, max_ends=math.inf
+    ),
     "disk-stall": Kind("All writes and fsyncs on the data disk hang."),
     "disk-slow": Kind("Writes and fsyncs on the data disk take up to 400 ms."),
     "memory": Kind(
-        "Slave and master get no more memory and no swap, and the kernel kills one of them.", disconnects=Reach.UNIT
+        "Slave and master get no more memory and no swap, and the kernel kills one of them.",
+        disconnects=Reach.UNIT,
+        ends=Reach.UNIT,
+        max_ends=math.inf,
     ),
-    "power": Kind("The host loses its power, and all data that is not on its disk.", disconnects=Reach.HOST),
+    "power": Kind(
+        "The host loses its power, and all data that is not on its disk.",
+        disconnects=Reach.HOST,
+        ends=Reach.HOST,
+        max_ends=math.inf,
+    ),
     "clock": Kind("The clock is one hour ahead."),
     "clock-behind": Kind("The clock is one hour behind."),
     "clock-drift": Kind("The clock gains one minute every second."),
     "disks-slow": Kind("Writes and fsyncs take up to 400 ms on all hosts at once, so no quorum is fast."),
-    "blackout": Kind("All hosts lose their power. Only the data on their disks is left.", disconnects=Reach.HOST),
+    "blackout": Kind(
+        "All hosts lose their power. Only the data on their disks is left.",
+        disconnects=Reach.HOST,
+        ends=Reach.HOST,
+        max_ends=math.inf,
+    ),
     "rolling": Kind(
         "All processes are restarted, one master at a time, as in a deploy that changes something.",
         disconnects=Reach.HOST,
+        ends=Reach.HOST,
     ),
 }
-_UNKNOWN = Kind("", disconnects=Reach.HOST)
+_UNKNOWN = Kind("", disconnects=Reach.HOST, ends=Reach.HOST, max_ends=math.inf)
 # Programs and stored runs depend on the names on the left, so files and the registry of faults have them.
 _PLAIN_KINDS = {"deaf": "drop-incoming", "mute": "drop-outgoing", "narrow": "throttle"}
 _STORED_KINDS = {plain: stored for stored, plain in _PLAIN_KINDS.items()}

@@ -32,6 +32,7 @@ class HistoryLine(msgspec.Struct):
     text: str = msgspec.field(name="x", default="")
     due_ns: int = msgspec.field(name="due", default=0)
     router: str = msgspec.field(name="door", default="")
+    pid: int = 0
     master: str = ""
     run: str = ""
     user: str = ""

@@ -32,7 +32,7 @@ class FaultRecord:
     host_clock: str = ""
     before: ProcessIdentity = field(default_factory=ProcessIdentity)
     after: ProcessIdentity = field(default_factory=ProcessIdentity)
-    problem: str = ""  # why it was not injected, did not end, or harmed more than its target
+    problem: str = ""  # why it was not injected, or why the cluster did not recover
     healed_ns: int = 0  # when the undoing had finished; 0: nothing to undo
     evidence: str = ""  # output of the host that proves the fault
     waited_for: str = ""  # what recovered last
@@ -42,6 +42,7 @@ class FaultRecord:
     signal_ns: int = 0  # when the host began the fault; 0: not recorded
     sham_ns: int = 0  # when the host sent signal 0, just before; 0: not recorded
     clock_error_ns: int = 0  # the most by which these two are wrong
+    tried_ns: int = 0  # of a fault that was not injected: when an attempt began that may have had an effect
 
     @property
     def at_ns(self) -> int:
@@ -90,6 +91,18 @@ class Leader:
 
 
 @dataclass(frozen=True, slots=True)
+class ProcessEnd:
+    """A process of the service has ended, with or without a fault."""
+
+    noun: str  # "master", "slave" or "router"
+    host: str
+    pid: int
+    noticed_ns: int  # when its successor first answered, or when the runner stopped waiting for one
+    times: int = 1  # more if successors have ended as well, which only the incarnation of a master shows
+    is_replaced: bool = True
+
+
+@dataclass(frozen=True, slots=True)
 class StateDigest:
     """A checksum of everything that a master shows to clients, taken after the traffic."""
 
@@ -126,6 +139,8 @@ class RunRecord:
     windows: tuple[WindowRecord, ...] = ()
     left_out: tuple[str, ...] = ()  # faults that the hosts do not support, with reasons
     leaders: tuple[Leader, ...] = ()  # at most one in each term, or consensus is broken
+    ends: tuple[ProcessEnd, ...] = ()
+    watched: int = 0  # the processes that the runner has watched until the end; 0: `ends` is incomplete
     digests: tuple[StateDigest, ...] = ()
     reread: tuple[str, ...] = ()  # hosts whose masters were read in full after the traffic
     problems: tuple[str, ...] = ()  # other problems of the run
@@ -170,6 +185,8 @@ def read_record(folder: Path) -> RunRecord:
         "windows": [WindowRecord(end["number"], begins_ns[end["number"]], end["t"]) for end in events["window over"]],
         "left_out": [line["sentence"] for line in events["left out"]],
         "leaders": [line | {"at_ns": line["t"]} for line in events["leader"]],
+        "ends": [line | {"noticed_ns": line["t"]} for line in events["ended"]],
+        "watched": sum(line["processes"] for line in events["watched"]),
         "digests": events["digest"],
         "reread": [line["host"] for line in events["reread"]],
         "problems": [line["sentence"] for line in events["problem"]],

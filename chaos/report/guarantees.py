@@ -1,9 +1,13 @@
 """Lists the guarantees that a run checks, with how much data each check had."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
+from chaos.checks.timelines import Finding
 from chaos.records.load import STOPPED_SECONDS
 from chaos.report.contents import Run
+
+_MAX_SHOWN = 3  # findings of one check
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,7 +28,8 @@ def checks(run: Run) -> list[Check]:
     changes = sum(change.changed for mixer in seen.mixers for change in mixer.changes)
     listings = sum(len(mixer.listings) for mixer in seen.mixers)
     terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
-    problems = [checked.fault.problem for checked in verdict.faults if checked.fault.problem]
+    recovered = sum(bool(checked.fault.recovered_ns) for checked in verdict.faults)
+    crashes = ("\n  ".join((crash.sentence, *crash.last_lines)) for crash in verdict.crashes[:_MAX_SHOWN])
     with_router = f"; a failing router dropped {course.lost_with_router}" if course.lost_with_router else ""
     receivers = len(seen.receivers) + seen.crowd_size + sum(bool(client.reads) for client in seen.courses)
     in_flight = sum(bool(checked.in_flight) for checked in verdict.faults)
@@ -34,21 +39,21 @@ def checks(run: Run) -> list[Check]:
             "every acknowledged post arrives once and in order, at every reader",
             "every acknowledged post arrives once and in order",
             f"{delivered.acknowledged:,} posts, {receivers:,} receivers{met}" if delivered.acknowledged else "",
-            ", ".join(f"{len(findings)} {what}" for what, findings in delivered.wrong.items()),
+            "\n".join(_first_of(findings, what) for what, findings in delivered.wrong.items()),
             "an acknowledged post",
         ),
         Check(
             "what clients of the course type is stored, though they look at no result",
             "every post of a course client is stored, unless its router fails",
             _count(course.typed, "post") + with_router if seen.has_full_read else "",
-            f"{len(course.lost)} lost" if course.lost else "",
+            _first_of(course.lost, "lost") if course.lost else "",
             "posts of course clients, and a full read of a master at the end",
         ),
         Check(
             "follows are linearizable, and timelines hold just what they entitle to",
             "follows are linearizable, and timelines match them",
             f"{_count(changes, 'change')}, {_count(listings, 'list')}" if changes and listings else "",
-            "; ".join(finding.sentence for finding in verdict.follows[:3]),
+            "; ".join(finding.sentence for finding in verdict.follows[:_MAX_SHOWN]),
             "a changed follow and a list of follows",
         ),
         Check(
@@ -68,9 +73,9 @@ def checks(run: Run) -> list[Check]:
         Check(
             "what is hit comes back, and takes nothing along",
             "every target recovers, and no other process fails",
-            _count(sum(bool(checked.fault.recovered_ns) for checked in verdict.faults), "fault"),
-            "; ".join(problems),
-            "a fault that was injected",
+            f"{_count(recovered, 'fault')}, {record.watched} processes" if recovered and record.watched else "",
+            "\n".join((*verdict.not_recovered, *crashes)),
+            "a fault that was injected, and a record of all processes until the end",
         ),
         Check(
             "stopped reader",
@@ -80,6 +85,10 @@ def checks(run: Run) -> list[Check]:
             _stopped_follower_needs(run),
         ),
     ]
+
+
+def _first_of(findings: Sequence[Finding], what: str) -> str:
+    return f"{len(findings)} {what}, the first is {findings[0].text}: {findings[0].sentence}"
 
 
 def _stopped_follower_needs(run: Run) -> str:

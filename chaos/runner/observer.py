@@ -1,7 +1,10 @@
 """Records what has changed in each status of the cluster that the runner gets."""
 
 from chaos.hosts.status import ClusterView
+from chaos.records.kinds import ProcessIdentity, Target
 from chaos.records.record import RunRecorder
+
+_PROCESSES = (Target.STANDBY, Target.SLAVE, Target.ROUTER)  # of a host; its master can have any role
 
 
 class Observer:
@@ -11,11 +14,38 @@ class Observer:
         self._recorder = recorder
         self._leaders: set[tuple[int, int]] = set()
         self._hosts: dict[int, str] = {}  # by node
+        self._processes: dict[tuple[Target, str], ProcessIdentity] = {}  # the last that answered, by role and host
+        self.silent: list[tuple[Target, str]] = []  # those that the last status lacks
 
     def see(self, cluster: ClusterView) -> ClusterView:
         """Record what is new in this status, and return it."""
         self._record_leaders(cluster)
+        self._record_ends(cluster)
+        self.silent = [place for place in self._processes if not cluster.process(*place).pid]
         return cluster
+
+    def finish(self) -> None:
+        """Record the processes that are still silent. Wait for them before."""
+        answering = {host for _, host in self._processes.keys() - self.silent}
+        for target, host in self.silent:
+            if host in answering:
+                pid = self._processes[target, host].pid
+                self._recorder.write("ended", noun=target.noun, host=host, pid=pid, is_replaced=False)
+            else:  # the runner may have lost its own network
+                sentence = f"at the end, the runner could not reach the {target.noun} of {host}"
+                self._recorder.write("problem", sentence=sentence)
+        self._recorder.write("watched", processes=len(self._processes))
+
+    def _record_ends(self, cluster: ClusterView) -> None:
+        for target in _PROCESSES:
+            states = cluster.masters if target.is_master else cluster.with_role(target)
+            for host in (state.name for state in states if state.pid):
+                now = cluster.process(target, host)
+                was = self._processes.get((target, host), now)
+                self._processes[target, host] = now
+                if not now.is_same(was):
+                    times = max(1, now.incarnation - was.incarnation)
+                    self._recorder.write("ended", noun=target.noun, host=host, pid=was.pid, times=times)
 
     def _record_leaders(self, cluster: ClusterView) -> None:
         """Write each new pair of term and leader that the masters report."""

@@ -16,7 +16,7 @@ from pathlib import Path
 from chaos.errors import RUNNER_FAILED, CannotRun, Trouble, cannot_write, is_disk_full
 from chaos.hosts.inventory import Inventory
 from chaos.hosts.remotes import Remotes
-from chaos.hosts.status import digests, look, routing_policy
+from chaos.hosts.status import ClusterView, routing_policy
 from chaos.records.load import Load
 from chaos.records.plan import Plan
 from chaos.records.record import RunRecorder
@@ -24,6 +24,7 @@ from chaos.runner.activity import Activity
 from chaos.runner.baseline import Baseline
 from chaos.runner.capacity import IdleMeter
 from chaos.runner.early_stop import EarlyStop
+from chaos.runner.finish import finish
 from chaos.runner.journals import fetch_journals, read_cursors
 from chaos.runner.observer import Observer
 from chaos.runner.preflight import check_healthy
@@ -31,11 +32,9 @@ from chaos.runner.window import HEALTHY_SECONDS, FaultWindow
 from chaos.traffic.helpers import Watch
 from chaos.traffic.processes import Traffic
 from chaos.traffic.suspension import Suspension
-from chaos.waiting import NotYet, complete, retry
-from tinysns.operators.status import Digest
+from chaos.waiting import NotYet, complete
 
 RECOVER_SECONDS = 120.0  # by default
-_COMPARE_SECONDS = 60.0
 
 OnProgress = Callable[[str], None]
 
@@ -65,14 +64,15 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
     """
     plan, inventory = options.plan, remotes.inventory
     with contextlib.ExitStack() as stack:
-        check_healthy(inventory, HEALTHY_SECONDS)
+        cluster = check_healthy(inventory, HEALTHY_SECONDS)
         name = f"chaos-{folder.name}"
         masters = [host.master for host in inventory.masters]
         recorder = stack.enter_context(_recording(folder))
         baseline = stack.enter_context(Baseline())
         load = replace(options.load, probe=True)
         traffic = stack.enter_context(Traffic(folder, name, inventory.router_addresses, load, masters=masters))
-        _write_start(recorder, inventory, name)
+        observer = Observer(recorder)
+        _write_start(recorder, inventory, cluster, name)
         for sentence in options.left_out:
             recorder.write("left out", sentence=sentence)
         (folder / "plan.json").write_text(plan.to_json() + "\n")
@@ -82,10 +82,11 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         for client in traffic.clients:
             recorder.write("client", name=client)
         recorder.write("traffic")
+        observer.see(cluster)
         traffic.start()
         began_ns = time.monotonic_ns()
         baseline.begin()
-        observer, activity = Observer(recorder), Activity(folder, len(masters))
+        activity = Activity(folder, len(masters))
         shared = (plan, options.recover_seconds, remotes, recorder, observer, baseline, activity)
         steps = enumerate(plan.steps, 1)
         watch = Watch(lambda: (*traffic.clients.values(), *baseline.helpers))
@@ -97,7 +98,7 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
             on_progress(f"the run ends early: {why}")
         recorder.write("traffic over", load=str(options.load), cores=meter.cores, idle_cores=meter.idle_cores())
         suspension.finish()
-        finish(inventory, traffic, recorder, on_progress)
+        finish(inventory, traffic, recorder, observer, on_progress)
         for problem in fetch_journals(remotes, began_ns, cursors, folder):
             on_progress(problem)
 
@@ -136,8 +137,8 @@ def _run_windows(windows: Iterable[FaultWindow], early_stop: EarlyStop, suspensi
     return ""
 
 
-def _write_start(recorder: RunRecorder, inventory: Inventory, name: str) -> None:
-    leader = look(inventory).serving_leader
+def _write_start(recorder: RunRecorder, inventory: Inventory, cluster: ClusterView, name: str) -> None:
+    leader = cluster.serving_leader
     recorder.write(
         "started",
         run=name,
@@ -166,35 +167,3 @@ def revision() -> str:
         return git("rev-parse", "--short", "HEAD") + ("-dirty" if changed else "")
     except OSError:
         return ""  # no git; the id of the release still shows what was tested
-
-
-def finish(inventory: Inventory, traffic: Traffic, recorder: RunRecorder, on_progress: OnProgress) -> None:
-    """Stop the clients, then read the whole timeline from each master and compare their states."""
-    on_progress("stopping the clients")
-    problems = traffic.finish()
-    for host in inventory.masters:
-        on_progress(f"reading the whole timeline from {host.name}")
-        if problem := traffic.reread(host.name, host.master):
-            problems.append(problem)
-        else:
-            recorder.write("reread", host=host.name)
-    problems += traffic.reread_mixers(inventory.masters[-1].master)
-    _compare_states(inventory, recorder)
-    for problem in problems:
-        recorder.write("problem", sentence=problem)
-    recorder.write("finished")
-
-
-def _compare_states(inventory: Inventory, recorder: RunRecorder) -> None:
-    """Record a checksum of each master's state, if possible at the same log index."""
-    found: dict[str, Digest] = {}
-
-    def attempt() -> None:
-        found.update(complete(digests(inventory)))
-        if len({one.applied_index for one in found.values()}) != 1:
-            raise NotYet("the masters are at different log indexes")
-
-    with contextlib.suppress(NotYet):  # the verdict reports it
-        retry(attempt, _COMPARE_SECONDS)
-    for host, one in found.items():
-        recorder.write("digest", host=host, applied_index=one.applied_index, sha256=one.sha256)

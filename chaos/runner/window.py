@@ -53,6 +53,7 @@ class FaultWindow:
     traffic: Traffic
     on_progress: Callable[[str], None]
     watch: Watch = field(default_factory=Watch)
+    _attempt: FaultRecord = field(init=False)  # the record of this window if its injection fails
 
     @property
     def seconds_left(self) -> float:
@@ -66,10 +67,11 @@ class FaultWindow:
         recorded_ns = time.monotonic_ns()
         self.baseline.forget_calls()
         retry(lambda: self._look().healthy(), HEALTHY_SECONDS, clock=self.baseline.clock)
+        self._attempt = FaultRecord(self.number, self.step.kind, self.step.target)
         try:
             fault = self._inject(begin + seconds * self.step.offset)
         except (CannotInject, RemoteError, NotYet) as e:
-            fault = FaultRecord(self.number, self.step.kind, self.step.target, problem=str(e))
+            fault = replace(self._attempt, problem=str(e))
         now_ns = time.monotonic_ns()
         fault = replace(
             fault,
@@ -118,6 +120,9 @@ class FaultWindow:
             control = sham(self.remotes, fault.target, victim)
             self.watch.check()
             asked_ns = time.monotonic_ns()
+            others = " ".join(victim.together_with)
+            self._attempt = replace(self._attempt, host=victim.host, others=others, tried_ns=asked_ns)
+            self.recorder.fault(replace(self._attempt, problem="the run ended during the injection"))
             record = self._inject_and_undo(fault, victim, clock, control)
             self.traffic.set_probe_quick(not record.is_instant)
             self.watch.sleep(_QUIET_SECONDS)
@@ -156,7 +161,6 @@ class FaultWindow:
             recovered_ns=time.monotonic_ns(),
             after=fault.after(cluster, victim),
             waited_for=waited_for,
-            problem=record.problem or fault.harm(cluster, victim),
         )
 
     def _inject_and_undo(self, fault: BaseFault, victim: Victim, clock: HostClock, control: Injection) -> FaultRecord:
@@ -231,7 +235,7 @@ class FaultWindow:
         where = f"window {self.number} of {len(self.plan.steps)}: {fault.label}"
         if not fault.asked_ns:
             return f"{where} was not injected: {fault.problem}"
-        where += f" on {' and '.join((fault.host, *fault.others.split()))}"
+        where += f" on {' and '.join(fault.hosts)}"
         if fault.problem:
             return f"{where}, {fault.problem}"
         seconds = (fault.recovered_ns - (fault.healed_ns or fault.done_ns)) / 1e9

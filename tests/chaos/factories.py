@@ -67,6 +67,7 @@ RECORD = RunRecord(
     ),
     windows=(WindowRecord(1, 1, S), WindowRecord(2, S, 2 * S)),
     digests=(StateDigest("h1", 9, "abc"),),
+    watched=3,
     reread=("h1",),
     finished=True,
 )
@@ -112,6 +113,7 @@ def write_run(folder: Path) -> None:
         {"t": 2 * S, "e": "traffic over"},
         {"t": 2 * S, "e": "reread", "host": "h1"},
         {"t": 2 * S, "e": "digest", "host": "h1", "applied_index": 9, "sha256": "abc"},
+        {"t": 2 * S, "e": "watched", "processes": 3},
         {"t": 2 * S, "e": "finished"},
     ]
     append(folder / "run.jsonl", lines)

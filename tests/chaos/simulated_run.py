@@ -76,6 +76,7 @@ def simulate(
         write("run", end_ns, "traffic over", load=load, cores=2, idle_cores=idle_cores)
         write("run", end_ns, "reread", host="h1")
         write("run", end_ns, "digest", host="h1", applied_index=9, sha256="abc")
+        write("run", end_ns, "watched", processes=3)
         write("run", end_ns, "finished")
 
 

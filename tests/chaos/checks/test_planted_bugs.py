@@ -12,7 +12,8 @@ from chaos.records.history import Histories, read_histories
 from chaos.records.load import Load
 from chaos.records.plan import Plan
 from chaos.records.record import RunRecorder, read_record
-from chaos.runner.run import finish
+from chaos.runner.finish import finish
+from chaos.runner.observer import Observer
 from chaos.traffic.library_clients import Mixer
 from chaos.traffic.processes import Traffic
 from chaos.waiting import retry
@@ -43,7 +44,7 @@ def verdict(tmp_path_factory: pytest.TempPathFactory) -> Verdict:
             traffic.prepare()
             traffic.start()
             retry(lambda: all_have_met_their_bug(read_histories(folder)), 120.0, AssertionError)
-            finish(inventory_of(service), traffic, recorder, print)
+            finish(inventory_of(service), traffic, recorder, Observer(recorder), print)
     return check_run(Plan(1, 1.0, ()), read_record(folder), read_histories(folder))
 
 

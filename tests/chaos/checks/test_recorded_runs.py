@@ -112,7 +112,7 @@ def test_a_run_of_release_0_4_0_is_reported_and_compared(tmp_path: Path) -> None
     old, new = unpack("0.4.0", tmp_path / "old"), unpack("0.4.0", tmp_path / "new")
     assert CliRunner().invoke(cli, ["report", str(new)]).exit_code == 0
     before, after = (json.loads((folder / "report.json").read_text()) for folder in (old, new))
-    for key in ("verdict", "reasons", "acknowledged", "findings", "checks", "receivers", "downtime_ms"):
+    for key in ("verdict", "reasons", "acknowledged", "findings", "receivers", "downtime_ms"):
         assert after[key] == before[key], key
     assert [fault["course_ms"] for fault in after["faults"]] == [fault["course_ms"] for fault in before["faults"]]
     assert after.keys() >= before.keys()

@@ -193,10 +193,3 @@ def test_a_killed_master_is_back_only_with_new_pid_incarnation_and_term() -> Non
     assert fault.missing(restarted(cluster(leader=3, term=6), "h2", pid=999, incarnation=8), victim) == ""
     booted = restarted(cluster(leader=3, term=6), "h2", incarnation=8)  # where it got the same number again
     assert fault.missing(booted, victim) == ""
-
-
-def test_the_death_of_a_slave_must_not_touch_its_master() -> None:
-    fault, before = FAULTS["kill", "slave"], cluster()
-    victim = fault.choose(before, 0.3)
-    assert fault.harm(before, victim) == ""
-    assert "did not outlive its slave" in fault.harm(restarted(before, "h2", pid=999, incarnation=8), victim)

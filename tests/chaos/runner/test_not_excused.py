@@ -17,8 +17,8 @@ from chaos.records.load import Load
 from chaos.records.plan import Plan, Step
 from chaos.records.record import FaultRecord, RunRecorder, read_record
 from chaos.runner.activity import Activity
+from chaos.runner.finish import finish
 from chaos.runner.observer import Observer
-from chaos.runner.run import finish
 from chaos.runner.window import FaultWindow
 from chaos.traffic.processes import Traffic
 from chaos.waiting import NotYet, retry
@@ -56,7 +56,7 @@ def test_a_post_that_is_lost_when_the_master_beside_its_router_is_killed_fails(
         ended, _ = retry(lambda: timelines(2), 120)
         asyncio.run(service.ready())
         recorder.fault(FaultRecord(1, "kill", "standby", "h2", asked_ns, asked_ns, time.monotonic_ns()))
-        finish(inventory_of(service), traffic, recorder, print)
+        finish(inventory_of(service), traffic, recorder, Observer(recorder), print)
     record = replace(read_record(tmp_path), doors=dict(zip(service.routers, service.names, strict=True)))
     verdict = check_run(Plan(1, 1.0, ()), record, read_histories(tmp_path))
     assert verdict.word is Word.FAIL

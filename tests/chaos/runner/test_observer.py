@@ -1,0 +1,52 @@
+"""The runner records what has changed between two answers of the cluster."""
+
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from chaos.hosts.status import ClusterView
+from chaos.records.record import RunRecord, RunRecorder, read_record
+from chaos.runner.observer import Observer
+from tests.chaos.fake_hosts import cluster
+
+
+def changed(view: ClusterView, processes: str, host: str, **fields: object) -> ClusterView:
+    """Return the status with other fields in the `processes` of one host: its "masters", "slaves" or "routers"."""
+    states = (replace(one, **fields) if one.name == host else one for one in getattr(view, processes))
+    return replace(view, **{processes: tuple(states)})
+
+
+def observed(folder: Path, *views: ClusterView) -> RunRecord:
+    with closing(RunRecorder(folder)) as recorder:
+        observer = Observer(recorder)
+        for view in views:
+            observer.see(view)
+        observer.finish()
+    return read_record(folder)
+
+
+def ends(record: RunRecord) -> list[tuple[str, str, int, int, bool]]:
+    return [(end.noun, end.host, end.pid, end.times, end.is_replaced) for end in record.ends]
+
+
+@pytest.mark.parametrize(("noun", "pid"), [("master", 101), ("slave", 201), ("router", 300)])
+def test_another_pid_is_an_end_but_a_late_answer_is_none(tmp_path: Path, noun: str, pid: int) -> None:
+    silent, new = (changed(cluster(), f"{noun}s", "h1", pid=now) for now in (0, 999))
+    record = observed(tmp_path, cluster(), silent, cluster(leader=3, term=6), silent, new, new)
+    assert (ends(record), record.watched) == ([(noun, "h1", pid, 1, True)], 9)
+
+
+def test_the_incarnation_counts_the_masters_that_ended_unseen(tmp_path: Path) -> None:
+    record = observed(tmp_path, cluster(), changed(cluster(), "masters", "h2", incarnation=10))
+    assert ends(record) == [("master", "h2", 102, 3, True)]
+
+
+def test_a_process_that_stays_silent_has_ended_only_if_its_host_answers(tmp_path: Path) -> None:
+    last = cluster()
+    for processes, host in (("masters", "h2"), ("masters", "h3"), ("slaves", "h3")):
+        last = changed(last, processes, host, pid=0)
+    record = observed(tmp_path, cluster(), last)
+    assert ends(record) == [("master", "h2", 102, 1, False)]
+    assert ["h3" in problem for problem in record.problems] == [True, True]
