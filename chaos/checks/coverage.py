@@ -115,19 +115,24 @@ def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
         changes = sum(change.changed for change in mixer.changes)
         if changes < MIN_CHANGES:
             yield f"{mixer.name} changed only {changes} follows, at least {MIN_CHANGES} are needed"
-        if len({listing.master for listing in mixer.listings}) < len(record.masters):
+        if len({listing.master for listing in mixer.listings}) < len(_needed(record)):
             yield f"not every master has listed the follows of {mixer.name}"
         if not mixer.timeline.ended:
             yield f"the timeline of {mixer.name} was not read afterwards"
 
 
+def _needed(record: RunRecord) -> list[str]:
+    """Return the masters that must answer clients. One that has stepped aside rightly refuses them."""
+    return [host for host in record.masters if host not in record.slow_hosts]
+
+
 def _masters(record: RunRecord, seen: Histories) -> Iterator[str]:
-    unread = [host for host in record.masters if host not in record.reread]
-    if unread or not record.masters:
+    unread = [host for host in _needed(record) if host not in record.reread]
+    if unread or not record.reread:
         yield f"the timeline was not read again on {', '.join(unread) or 'any master'}"
     if any(receiver.kept_from for receiver in seen.receivers):
         yield "the retention limit may have deleted posts before their check; set master_retention_posts: 0"
-    if not compared(record.digests, record.masters):
+    if not compared(record.digests, [*_needed(record), *(digest.host for digest in record.digests)]):
         yield "the states of the masters were not compared at the same log index"
     if not record.finished:
         yield "the runner did not finish"

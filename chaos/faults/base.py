@@ -115,7 +115,7 @@ class BaseFault(ABC):
             return f"{who} has a new pid but not a higher incarnation than {was.incarnation}"
         if self.target is Target.LEADER and after.term <= was.term:
             return f"the cluster is not in a higher term than {was.term}"
-        return "; ".join(cluster.problems())
+        return cluster.obstacles()
 
     def after(self, cluster: ClusterView, victim: Victim) -> ProcessIdentity:
         """Return the process that has the target's place after the fault, for the proof."""

@@ -170,7 +170,7 @@ class Lasting(BaseFault):
         return {name: f"{self.prelude(place.host)}\n{script}" for name, script in scripts.items()}
 
     def missing(self, cluster: ClusterView, victim: Victim) -> str:
-        return "; ".join(cluster.problems())
+        return cluster.obstacles()
 
     @property
     def _name(self) -> str:

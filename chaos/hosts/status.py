@@ -1,7 +1,7 @@
 """Asks the processes of the cluster for their status.
 
-`ClusterStatus.problems` alone defines a healthy cluster, so that chaos runs, benchmarks, playbooks and `sns status`
-agree.
+tinysns/operators/health.py alone defines a healthy cluster, so that chaos runs, benchmarks, playbooks and `sns status`
+agree. Like the playbooks, a chaos run also accepts masters that have stepped aside.
 """
 
 import asyncio
@@ -14,6 +14,7 @@ import grpc
 from chaos.hosts.inventory import Inventory
 from chaos.records.kinds import ProcessIdentity, Target
 from chaos.waiting import NotYet, complete
+from tinysns.operators.health import problems_of
 from tinysns.operators.status import (
     ClusterStatus,
     Digest,
@@ -45,6 +46,21 @@ class ClusterView(ClusterStatus):
     def term(self) -> int:
         """The newest term that a master reports."""
         return max(master.term for master in self.masters)
+
+    @property
+    def aside(self) -> list[str]:
+        """The hosts whose masters have stepped aside: they work, but are too slow to serve clients."""
+        return [master.name for master in self.masters if master.aside]
+
+    def obstacles(self) -> str:
+        """Return "", or the problems that keep a chaos run from continuing."""
+        return "; ".join(p.sentence for p in problems_of(self) if not (p.spares_quorum and p.host in self.aside))
+
+    def ready(self) -> "ClusterView":
+        """Return this status. Raises NotYet if it has obstacles."""
+        if obstacles := self.obstacles():
+            raise NotYet(obstacles)
+        return self
 
     def with_role(self, target: Target) -> Sequence[MasterState | SlaveState | RouterState]:
         """Return the processes that have this role."""

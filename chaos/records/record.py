@@ -141,6 +141,7 @@ class RunRecord:
     leaders: tuple[Leader, ...] = ()  # at most one in each term, or consensus is broken
     ends: tuple[ProcessEnd, ...] = ()
     watched: int = 0  # the processes that the runner has watched until the end; 0: `ends` is incomplete
+    slow_hosts: tuple[str, ...] = ()  # their masters have stepped aside without a fault of their own
     digests: tuple[StateDigest, ...] = ()
     reread: tuple[str, ...] = ()  # hosts whose masters were read in full after the traffic
     problems: tuple[str, ...] = ()  # other problems of the run
@@ -187,6 +188,7 @@ def read_record(folder: Path) -> RunRecord:
         "leaders": [line | {"at_ns": line["t"]} for line in events["leader"]],
         "ends": [line | {"noticed_ns": line["t"]} for line in events["ended"]],
         "watched": sum(line["processes"] for line in events["watched"]),
+        "slow_hosts": [line["host"] for line in events["aside"]],
         "digests": events["digest"],
         "reread": [line["host"] for line in events["reread"]],
         "problems": [line["sentence"] for line in events["problem"]],

@@ -112,6 +112,17 @@ class Run:
 
     @property
     def warning(self) -> str:
+        """What the reader must know beside the verdict, and what to do. Empty if there is nothing."""
+        return " ".join(filter(None, (self._slow_hosts_warning, self._busy_warning)))
+
+    @property
+    def _slow_hosts_warning(self) -> str:
+        if not (hosts := ", ".join(self.record.slow_hosts)):
+            return ""
+        return f"On {hosts}, the master was slow and stepped aside, without a fault there. `sns logs` shows why."
+
+    @property
+    def _busy_warning(self) -> str:
         """Why the waits are longer than the service needs, and what to do. Empty if there is no such reason."""
         if self.is_too_busy:
             reason = "The cluster was too busy to measure: posts took as long without a fault as after a kill."

@@ -30,8 +30,11 @@ class Activity:
                 return f"{client.name} has received no post"
         return ""
 
-    def missing(self, since_ns: int, is_last_window: bool) -> str:
-        """Return "", or what a client has not done since this time. The last window also needs the run's totals."""
+    def missing(self, since_ns: int, is_last_window: bool, slow_masters: int = 0) -> str:
+        """Return "", or what a client has not done since this time. The last window also needs the run's totals.
+
+        `slow_masters`: how many have stepped aside, and need not answer.
+        """
         for client in self._clients:
             client.read()
             for call in _NEEDED[client.kind]:
@@ -40,7 +43,7 @@ class Activity:
             if is_last_window and client.kind == "mixer":
                 if client.changes < MIN_CHANGES:
                     return f"{client.name} has changed only {client.changes} follows"
-                if len(client.listed_by) < self._masters:
+                if len(client.listed_by) < self._masters - slow_masters:
                     return f"not every master has listed the follows of {client.name}"
         return ""
 

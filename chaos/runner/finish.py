@@ -1,7 +1,7 @@
 """Ends a run: stops the clients, reads everything again from each master, and looks at all processes once more."""
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Container
 
 from chaos.hosts.inventory import Inventory
 from chaos.hosts.status import digests, look
@@ -23,22 +23,28 @@ def finish(
 ) -> None:
     on_progress("stopping the clients")
     problems = traffic.finish()
-    for host in inventory.masters:
+
+    def is_aside(host: str) -> bool:
+        return host in observer.see(look(inventory)).aside
+
+    for host in (one for one in inventory.masters if not is_aside(one.name)):
         on_progress(f"reading the whole timeline from {host.name}")
-        if problem := traffic.reread(host.name, host.master):
-            problems.append(problem)
-        else:
+        if not (problem := traffic.reread(host.name, host.master)):
             recorder.write("reread", host=host.name)
+        elif is_aside(host.name):  # it has stepped aside during the read, and rightly refuses clients
+            traffic.history(f"reread-{host.name}").unlink()
+        else:
+            problems.append(problem)
     problems += traffic.reread_mixers(inventory.masters[-1].master)
-    _compare_states(inventory, recorder)
+    _compare_states(inventory, recorder, observer.slow_hosts)
     _look_last(inventory, observer)
     for problem in problems:
         recorder.write("problem", sentence=problem)
     recorder.write("finished")
 
 
-def _compare_states(inventory: Inventory, recorder: RunRecorder) -> None:
-    """Record a checksum of each master's state, if possible at the same log index."""
+def _compare_states(inventory: Inventory, recorder: RunRecorder, slow_hosts: Container[str]) -> None:
+    """Record a checksum of each master's state, if possible at the same log index. Leave out a slow one that lags."""
     found: dict[str, Digest] = {}
 
     def attempt() -> None:
@@ -48,8 +54,10 @@ def _compare_states(inventory: Inventory, recorder: RunRecorder) -> None:
 
     with contextlib.suppress(NotYet):  # the verdict reports it
         retry(attempt, _WAIT_SECONDS)
+    newest = max((one.applied_index for one in found.values()), default=0)
     for host, one in found.items():
-        recorder.write("digest", host=host, applied_index=one.applied_index, sha256=one.sha256)
+        if host not in slow_hosts or one.applied_index == newest:
+            recorder.write("digest", host=host, applied_index=one.applied_index, sha256=one.sha256)
 
 
 def _look_last(inventory: Inventory, observer: Observer) -> None:

@@ -138,7 +138,7 @@ def _wait_until_healthy(inventory: Inventory, seconds: float) -> ClusterView:
         nonlocal silent
         cluster = look(inventory)
         _, silent = _split_by_answer(cluster)
-        return cluster.healthy()
+        return cluster.ready()
 
     try:
         return retry(attempt, seconds)

@@ -17,7 +17,7 @@ from chaos.faults.signals import sham
 from chaos.hosts.clock import HostClock, read_clock
 from chaos.hosts.remotes import RemoteError, Remotes
 from chaos.hosts.status import ClusterView, look
-from chaos.records.kinds import kind_name
+from chaos.records.kinds import Target, kind_name
 from chaos.records.plan import Plan, Step
 from chaos.records.record import FaultRecord, RunRecorder
 from chaos.runner.activity import Activity
@@ -66,7 +66,7 @@ class FaultWindow:
         self.recorder.write("window", number=self.number)
         recorded_ns = time.monotonic_ns()
         self.baseline.forget_calls()
-        retry(lambda: self._look().healthy(), HEALTHY_SECONDS, clock=self.baseline.clock)
+        retry(lambda: self._look().ready(), HEALTHY_SECONDS, clock=self.baseline.clock)
         self._attempt = FaultRecord(self.number, self.step.kind, self.step.target)
         try:
             fault = self._inject(begin + seconds * self.step.offset)
@@ -100,7 +100,10 @@ class FaultWindow:
 
         def attempt() -> None:
             self.watch.check()
-            if missing := self.activity.missing(since_ns, is_last) or self.activity.silent(fault.recovered_ns):
+            slow_masters = len(self.observer.slow_hosts)
+            if missing := self.activity.missing(since_ns, is_last, slow_masters) or self.activity.silent(
+                fault.recovered_ns
+            ):
                 raise NotYet(missing)
 
         with contextlib.suppress(NotYet):  # the verdict reports it
@@ -129,7 +132,7 @@ class FaultWindow:
         except Unfinished as e:
             done_ns = time.monotonic_ns()
             try:
-                retry(lambda: self._look().healthy(), self.recover_seconds, clock=self.baseline.clock)
+                retry(lambda: self._look().ready(), self.recover_seconds, clock=self.baseline.clock)
             except NotYet as unhealthy:  # the service has failed, not the runner
                 record = self._record(fault, victim, Injection(asked_ns, done_ns, "", ""))
                 return replace(record, problem=f"{e}; {unhealthy}")
@@ -144,7 +147,7 @@ class FaultWindow:
         def recovered() -> ClusterView:
             nonlocal goal, waited_for
             cluster = self._look()
-            if not (missing := fault.missing(cluster, victim)):
+            if not (missing := fault.missing(cluster, victim) or self._still_aside(cluster)):
                 goal = goal or (cluster.serving_leader.applied_index if cluster.serving_leader else 0)
                 missing = _not_caught_up(cluster, goal)
             if missing:
@@ -229,7 +232,17 @@ class FaultWindow:
 
     def _look(self) -> ClusterView:
         self.watch.check()
-        return self.observer.see(look(self.remotes.inventory))
+        return self.observer.see(look(self.remotes.inventory), self._targeted_masters)
+
+    @property
+    def _targeted_masters(self) -> tuple[str, ...]:
+        """The hosts whose masters have got the fault of this window."""
+        return self._attempt.hosts if self._attempt.tried_ns and Target(self.step.target).is_master else ()
+
+    def _still_aside(self, cluster: ClusterView) -> str:
+        """Name a target that does not serve again. One that has stepped aside before, without a fault, need not."""
+        hosts = set(self._targeted_masters).intersection(cluster.aside) - self.observer.slow_hosts
+        return "; ".join(f"the master {m.name} stays aside: {m.problem}" for m in cluster.masters if m.name in hosts)
 
     def _line(self, fault: FaultRecord) -> str:
         where = f"window {self.number} of {len(self.plan.steps)}: {fault.label}"
@@ -249,6 +262,6 @@ def _instant(clock: HostClock, injection: Injection) -> tuple[int, int]:
 
 
 def _not_caught_up(cluster: ClusterView, goal: int) -> str:
-    if behind := [master.name for master in cluster.masters if master.applied_index < goal]:
+    if behind := [master.name for master in cluster.masters if master.applied_index < goal and not master.aside]:
         return f"the masters of {', '.join(behind)} have not caught up"
     return "" if goal else "no master leads"

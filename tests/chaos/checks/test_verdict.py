@@ -248,3 +248,10 @@ def test_a_refused_post_of_a_writer_is_no_loss() -> None:
     writers = (dataclasses.replace(WRITERS[0], writes=writes), WRITERS[1])
     receivers = tuple(with_deliveries(r, [d for d in r.deliveries if d.text != writes[2].text]) for r in RECEIVERS)
     assert check_run(PLAN, RECORD, Histories(writers, receivers)).word is Word.PASS
+
+
+def test_a_master_that_has_stepped_aside_need_not_be_read_but_another_one_must() -> None:
+    record = changed(masters=("h1", "h2"))
+    assert ["h2" in reason for reason in check_run(PLAN, record, SEEN).reasons] == [True, False]  # and its state
+    assert check_run(PLAN, dataclasses.replace(record, slow_hosts=("h2",)), SEEN).word is Word.PASS
+    assert check_run(PLAN, changed(slow_hosts=("h1",), reread=()), SEEN).word is Word.NO_VERDICT

@@ -45,6 +45,7 @@ def test_the_last_window_needs_enough_changes_and_a_list_from_every_master(histo
     assert f"only {MIN_CHANGES - 1} follows" in activity.missing(5, is_last_window=True)
     append(mixer, changes[:1])
     assert "every master" in activity.missing(5, is_last_window=True)
+    assert activity.missing(5, is_last_window=True, slow_masters=1) == ""
     ask(3, "h2", "ok")
     assert activity.missing(5, is_last_window=True) == ""
 

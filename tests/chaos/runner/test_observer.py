@@ -50,3 +50,23 @@ def test_a_process_that_stays_silent_has_ended_only_if_its_host_answers(tmp_path
     record = observed(tmp_path, cluster(), last)
     assert ends(record) == [("master", "h2", 102, 1, False)]
     assert ["h3" in problem for problem in record.problems] == [True, True]
+
+
+def aside(host: str) -> ClusterView:
+    view = changed(cluster(), "masters", host, aside=True, serving=False, problem="it is slower than the others")
+    return changed(view, "slaves", host, state="unwell")
+
+
+def test_a_master_that_is_aside_is_no_obstacle_unless_its_host_has_another_problem() -> None:
+    assert aside("h3").problems()
+    assert aside("h3").obstacles() == ""
+    assert "slave h3" in changed(aside("h3"), "slaves", "h3", pid=0, unreachable="refused").obstacles()
+    assert "master h4" in changed(cluster(readers=1), "masters", "h4", serving=False, problem="broken").obstacles()
+
+
+def test_only_a_master_that_steps_aside_without_a_fault_makes_its_host_slow(tmp_path: Path) -> None:
+    with closing(RunRecorder(tmp_path)) as recorder:
+        observer = Observer(recorder)
+        for host in ("h1", "h3", "h3"):
+            observer.see(aside(host), targets=("h1",))
+    assert read_record(tmp_path).slow_hosts == ("h3",)
