@@ -96,6 +96,7 @@ def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
     yield from record.problems
     kinds = (seen.writers, seen.receivers, seen.mixers, seen.courses, seen.visitors, seen.stopped_followers, seen.crowd)
     endings = [(client.name, client.ended) for kind in (*kinds, seen.crowd_authors, seen.probes) for client in kind]
+    endings += [(mixer.live.name, mixer.live.ended) for mixer in seen.mixers if mixer.live]
     cut = [name for name, ended in endings if not ended]
     if cut:
         yield f"the record of {', '.join(cut)} ends early"

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from chaos.checks.linearizable import Call, wrong_answer
 from chaos.checks.timelines import Finding, Findings, StoredPost, Timeline
-from chaos.records.history import Change, MixerHistory, Result
+from chaos.records.history import Change, MixerHistory, ReceiverHistory, Result
 
 
 def check_follows(mixers: Sequence[MixerHistory]) -> tuple[Finding, ...]:
@@ -72,12 +72,12 @@ class _Follow:
 
 
 class MixerTimeline(Timeline):
-    """The timeline that was read for a mixer after the traffic."""
+    """A timeline of a mixer: the one that was open during the traffic, or the one that was read afterwards."""
 
-    def __init__(self, mixer: MixerHistory, findings: Findings) -> None:
+    def __init__(self, mixer: MixerHistory, history: ReceiverHistory, findings: Findings) -> None:
         self._mixer = mixer
         self._follows = {author: _Follow(mixer, author) for author in {change.author for change in mixer.changes}}
-        super().__init__(mixer.timeline, self._follows, findings)
+        super().__init__(history, self._follows, findings)
 
     def is_due(self, post: StoredPost) -> bool | None:
         if follow := self._follows.get(post.author):
@@ -88,7 +88,8 @@ class MixerTimeline(Timeline):
         so, did = ("does not follow", "received") if is_received else ("follows", "did not receive")
         follow = self._follows.get(post.author)
         since = f" since position {follow.last.position}" if follow and follow.last else ""
-        return f"{self._mixer.user} {so} {post.author}{since}, and {did} the post at {post.position}"
+        timeline = "open timeline" if self.history.live else "stored timeline"
+        return f"{self._mixer.user} {so} {post.author}{since}, and its {timeline} {did} the post at {post.position}"
 
 
 def _by_position(mixer: MixerHistory, author: str) -> Iterator[Change]:

@@ -29,7 +29,7 @@ def check_posts(record: RunRecord, seen: Histories) -> CheckedPosts:
     timelines = [
         *(Timeline(receiver, receiver.follows or authors, found) for receiver in seen.receivers),
         *(Timeline(client, crowd_authors, found) for part in seen.crowd for client in different_clients(part)),
-        *(MixerTimeline(mixer, of_mixers) for mixer in seen.mixers),
+        *(MixerTimeline(mixer, history, of_mixers) for mixer in seen.mixers for history in mixer.timelines),
     ]
     merge = Merge((*writers, *seen.crowd_authors), timelines, found)
     course = CourseTimelines(record, seen, found, of_stopped)

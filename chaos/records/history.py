@@ -11,7 +11,7 @@ delivery.
 import struct
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import cached_property, partial
 from itertools import zip_longest
@@ -116,14 +116,19 @@ class FollowList:
 
 @dataclass(frozen=True, slots=True)
 class MixerHistory:
-    """One user who followed and unfollowed authors all the time. `timeline`: the user's timeline afterwards."""
+    """One user who followed and unfollowed authors all the time."""
 
     name: str
     user: str
     changes: Collection[Change]  # in order of their calls, like the lists
     listings: Collection[FollowList]
     ended: bool
-    timeline: ReceiverHistory
+    timeline: ReceiverHistory  # as it was read after the traffic
+    live: ReceiverHistory | None = None  # as it was delivered during the traffic; None: not recorded
+
+    @property
+    def timelines(self) -> tuple[ReceiverHistory, ...]:
+        return (self.timeline, self.live) if self.live else (self.timeline,)
 
 
 @dataclass(frozen=True, slots=True)
@@ -297,7 +302,7 @@ def read_receiver(path: Path) -> ReceiverHistory:
 
 
 def read_mixer(path: Path) -> MixerHistory:
-    """Read the history of a mixer, and the timeline that was read for it afterwards."""
+    """Read the history of a mixer, and its timelines."""
     file = EventFile(path)
 
     def changes() -> Iterator[Change]:
@@ -311,8 +316,12 @@ def read_mixer(path: Path) -> MixerHistory:
             if call.call == "list" and answer.event == Result.OK:
                 yield FollowList(call.master, call.at_ns, answer.at_ns, frozenset(answer.follows.split()))
 
-    timeline = read_receiver(path.with_name(path.name.replace("mixer", "mixed")))
-    return MixerHistory(path.stem, file.last("mixer").user, Stream(changes), Stream(listings), _ended(file), timeline)
+    timeline, live = read_receiver(path.with_name(path.name.replace("mixer", "mixed"))), None
+    if (live_path := path.with_name(path.name.replace("mixer", "live"))).exists():
+        live = read_receiver(live_path)
+        live = replace(live, ended=live.ended and timeline.ended)  # only that read tells it how far to continue
+    user = file.last("mixer").user
+    return MixerHistory(path.stem, user, Stream(changes), Stream(listings), _ended(file), timeline, live)
 
 
 def read_visitor(path: Path) -> VisitorHistory:

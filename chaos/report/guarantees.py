@@ -27,6 +27,8 @@ def checks(run: Run) -> list[Check]:
     seen, record, delivered, course = run.seen, run.record, verdict.delivered, verdict.course
     changes = sum(change.changed for mixer in seen.mixers for change in mixer.changes)
     listings = sum(len(mixer.listings) for mixer in seen.mixers)
+    live_posts = sum(len(mixer.live.deliveries) for mixer in seen.mixers if mixer.live)
+    mixed = _count(changes, "change"), _count(listings, "list"), _count(live_posts, "live post")
     terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
     recovered = sum(bool(checked.fault.recovered_ns) for checked in verdict.faults)
     crashes = ("\n  ".join((crash.sentence, *crash.last_lines)) for crash in verdict.crashes[:_MAX_SHOWN])
@@ -52,9 +54,9 @@ def checks(run: Run) -> list[Check]:
         Check(
             "follows are linearizable, and timelines hold just what they entitle to",
             "follows are linearizable, and timelines match them",
-            f"{_count(changes, 'change')}, {_count(listings, 'list')}" if changes and listings else "",
+            ", ".join(mixed) if all(mixed) else "",
             "; ".join(finding.sentence for finding in verdict.follows[:_MAX_SHOWN]),
-            "a changed follow and a list of follows",
+            "a changed follow, a list of follows, and an open timeline of that user",
         ),
         Check(
             "no term has two leaders",

@@ -35,7 +35,6 @@ def finish(
             traffic.history(f"reread-{host.name}").unlink()
         else:
             problems.append(problem)
-    problems += traffic.reread_mixers(inventory.masters[-1].master)
     _compare_states(inventory, recorder, observer.slow_hosts)
     _look_last(inventory, observer)
     for problem in problems:

@@ -90,7 +90,7 @@ class PacedWriter(LibraryUser):
 
 @dataclass
 class LiveFollower(LibraryUser):
-    """Follows all authors before they post, and records each delivery."""
+    """Follows all authors before they post, and records each delivery. Without authors, it reads for a mixer."""
 
     authors: Sequence[str]
     master: str  # the one to read from; empty: any
@@ -210,15 +210,18 @@ async def _retention_posts(master: str) -> int:
 
 
 async def reread(history: Path, routers: Sequence[str], user: str, master: str, authors: Sequence[str]) -> str:
-    """Record all posts that `master` shows to a new client of `user`. Return "", or why they could not be read."""
+    """Record all posts that `master` shows to a new client of `user`. Return "", or why they could not be read.
+
+    An empty `master` means any.
+    """
     problem = ""
     with contextlib.closing(Recorder(history)) as recorder:
         recorder.write("reread", user=user, master=master)
         recorder.write("follow", follows=" ".join(authors))
-        recorder.write("retention", n=await _retention_posts(master))
+        recorder.write("retention", n=await _retention_posts(master) if master else 0)
         try:
             async with Client(routers, limits=_REREAD_LIMITS) as client:
-                async for batch in client.history_batches(user, only=(master,)):
+                async for batch in client.history_batches(user, only=(master,) if master else ()):
                     for post in batch:
                         recorder.write("got", p=post.position, a=post.author, x=post.text)
         except SnsError as e:

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Self, TypeVar
 
 from chaos.errors import CannotRun
-from chaos.records.history import history_files, read_course, read_writer
+from chaos.records.history import history_files, read_course, read_receiver, read_writer
 from chaos.records.load import Load
 from chaos.traffic.course_clients import EVERY_MS, CourseClient, StoppedFollower
 from chaos.traffic.crowd import AUTHOR_PACE, CLIENTS_PER_PROCESS, CrowdAuthor, CrowdClients
@@ -69,7 +69,8 @@ class Traffic:
         self._followers = [
             self._add("follower", LiveFollower, self._authors, next(masters, "")) for _ in range(load.followers)
         ]
-        _call_all((*mixers, *visitors, *self._followers), RecordedClient.prepare)
+        self._live = [self._add("live", LiveFollower, (), "", user=user) for user in self._users["mixer"]]
+        _call_all((*mixers, *visitors, *self._followers, *self._live), RecordedClient.prepare)
         processes = math.ceil(load.crowd / CLIENTS_PER_PROCESS)
         counts = (len(range(n, load.crowd, processes)) for n in range(processes))
         self._crowd = [self._add("crowd", CrowdClients, self._users["author"][0], count) for count in counts]
@@ -77,7 +78,8 @@ class Traffic:
         _call_all((*self._crowd_authors, *self._crowd), RecordedClient.start)  # here, because it can take long
 
     def start(self) -> None:
-        _call_all((*self._followers, *self._writers, *self._course, *self._others), RecordedClient.start)
+        clients = (*self._followers, *self._live, *self._writers, *self._course, *self._others)
+        _call_all(clients, RecordedClient.start)
 
     def set_probe_quick(self, is_quick: bool) -> None:
         """Let the probe post at the pace that a measure needs, or rest. Raises CannotRun."""
@@ -115,19 +117,24 @@ class Traffic:
         last, last_of_crowd = self._last_position("writer", "author"), self._last_position("author")
         reading = [client.submit(LiveFollower.finish, last) for client in self._followers]
         problems += _problems(reading + [client.submit(CrowdClients.finish, last_of_crowd) for client in self._crowd])
-        return problems + _problems([client.submit(RecordedClient.finish) for client in self._course])
+        problems += _problems([client.submit(RecordedClient.finish) for client in self._course])
+        return problems + list(self._finish_mixers())
 
     def reread(self, host: str, master: str) -> str:
         """Read the whole timeline of the first follower from the master of a host. Return "", or why that failed."""
         return self._reread(f"reread-{host}", self._users["follower"][0], master, self._authors)
 
-    def reread_mixers(self, master: str) -> list[str]:
-        """Read the whole timeline of each mixer from this master. Return what went wrong."""
-        problems = (self._reread(f"mixed-{n}", user, master) for n, user in enumerate(self._users["mixer"], 1))
-        return [problem for problem in problems if problem]
-
     def history(self, name: str) -> Path:
         return self.folder / "history" / f"{name}.jsonl"
+
+    def _finish_mixers(self) -> Iterator[str]:
+        """Read the stored timeline of each mixer, and let its open one reach the same post. Yield what went wrong."""
+        for n, (user, live) in enumerate(zip(self._users["mixer"], self._live, strict=True), 1):
+            if problem := self._reread(f"mixed-{n}", user, ""):
+                yield problem
+            stored = read_receiver(self.history(f"mixed-{n}")).deliveries
+            last = max((delivery.position for delivery in stored), default=0)
+            yield from _problems([live.submit(LiveFollower.finish, last)])
 
     def _last_numbers(self) -> Iterator[int]:
         """Yield for each course client the number of the last post of the author that it follows."""
@@ -142,13 +149,15 @@ class Traffic:
 
     def _reread(self, name: str, user: str, master: str, authors: Sequence[str] = ()) -> str:
         problem = complete(reread(self.history(name), self.routers, user, master, authors))
-        return f"{name} could not read the master {master}: {problem}" if problem else ""
+        return (
+            f"{name} could not read {f'the master {master}' if master else 'any master'}: {problem}" if problem else ""
+        )
 
-    def _add(self, kind: str, client: Callable[..., _Client], *fields: object) -> Helper[_Client]:
+    def _add(self, kind: str, client: Callable[..., _Client], *fields: object, user: str = "") -> Helper[_Client]:
         """Start the next client of this kind. `fields`: those that its class adds to RecordedClient."""
         n = len(self._users[kind]) + 1
         initial = "cr" if kind == "crowd" else kind[0]  # course clients have "c"
-        user, history = f"{self.run}-{initial}{n}", self.history(f"{kind}-{n}")
+        user, history = user or f"{self.run}-{initial}{n}", self.history(f"{kind}-{n}")
         self._users[kind].append(user)
         create = partial(client, history, self.routers, self.run, user, *fields)
         with history.with_suffix(".stderr").open("w") as stderr:

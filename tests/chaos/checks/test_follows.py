@@ -138,9 +138,19 @@ def test_a_timeline_holds_the_posts_between_follow_and_unfollow() -> None:
 @pytest.mark.parametrize(
     ("first", "last", "post", "sentence"),
     [
-        (101, 299, 100, "m follows w0 since position 13107199, and did not receive the post at 13107200"),
-        (100, 300, 300, "m does not follow w0 since position 39321599, and received the post at 39321600"),
-        (99, 299, 99, "m does not follow w0, and received the post at 12976128"),
+        (
+            101,
+            299,
+            100,
+            "m follows w0 since position 13107199, and its stored timeline did not receive the post at 13107200",
+        ),
+        (
+            100,
+            300,
+            300,
+            "m does not follow w0 since position 39321599, and its stored timeline received the post at 39321600",
+        ),
+        (99, 299, 99, "m does not follow w0, and its stored timeline received the post at 12976128"),
     ],
 )
 def test_a_post_too_few_or_too_many_is_found(first: int, last: int, post: int, sentence: str) -> None:

@@ -145,17 +145,21 @@ def test_posts_that_a_retention_limit_has_deleted_give_no_verdict() -> None:
 
 
 def test_a_wrong_list_and_a_wrong_timeline_of_a_mixer_each_fail() -> None:
-    def check(listed: Sequence[str], posts: Sequence[Delivery]) -> Verdict:
+    def check(listed: Sequence[str], posts: Sequence[Delivery], live: Sequence[Delivery] = ()) -> Verdict:
         changes = [  # it follows from post 20 to post 39, from 60 to 79, and so on
             Change("w0", bool(n % 2), (100 * n - 2) * MS, (100 * n - 1) * MS, Result.OK, True, position(0, 20 * n) - 1)
             for n in range(1, 21)
         ]
         timeline = replace(RECEIVERS[2], name="mixed-1", deliveries=posts)
-        mixer = MixerHistory("mixer-1", "m", changes, [FollowList("h1", 1, 2, frozenset(listed))], True, timeline)
+        opened = replace(RECEIVERS[0], name="live-1", deliveries=live or due)
+        listings = [FollowList("h1", 1, 2, frozenset(listed))]
+        mixer = MixerHistory("mixer-1", "m", changes, listings, True, timeline, opened)
         return check_run(PLAN, RECORD, replace(SEEN, mixers=(mixer,)))
 
     due = [post for n, post in enumerate(ALL[::2], 1) if n // 20 % 2]
     assert check([], due).reasons == ()
     assert "listed w0 as followed" in only_reason(check(["w0"], due))
-    assert "did not receive" in only_reason(check([], due[1:]))
+    assert "stored timeline did not receive" in only_reason(check([], due[1:]))
     assert "does not follow w1" in only_reason(check([], [ALL[1], *due]))
+    assert "open timeline did not receive" in only_reason(check([], due, due[:-1]))
+    assert "open timeline received" in only_reason(check([], due, [ALL[0], *due]))

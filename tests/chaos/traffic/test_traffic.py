@@ -122,7 +122,7 @@ async def test_clients_end_when_their_runner_is_gone(tmp_path: Path) -> None:
             for client in traffic.clients.values():
                 client.connection.close()  # as the death of the runner does
             await until(lambda: all(client.process.poll() is not None for client in traffic.clients.values()))
-    assert len(traffic.clients) == LOAD.writers + LOAD.followers + LOAD.mixers + LOAD.visitors
+    assert len(traffic.clients) == LOAD.writers + LOAD.followers + 2 * LOAD.mixers + LOAD.visitors
     assert all("the runner ended" in traffic.history(name).read_text() for name in traffic.clients)
 
 
@@ -163,4 +163,3 @@ def _run(cluster: Cluster, folder: Path) -> None:
         cluster.faults = {}
         assert traffic.finish() == []
         assert traffic.reread("h2", cluster.masters[1].address) == ""
-        assert traffic.reread_mixers(cluster.masters[1].address) == []
