@@ -8,8 +8,9 @@ from collections import defaultdict, deque
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from chaos.checks.disconnections import excuses_deliveries
+from chaos.checks.disconnections import deliveries_excused_since_ns
 from chaos.checks.timelines import Findings, StoredPost, Timeline, Wrong
+from chaos.measures.downtime import NEVER
 from chaos.records.history import CourseTimeline, Delivery, Histories, ReceiverHistory, number_of, text_of
 from chaos.records.record import RunRecord
 from chaos.records.streams import Stream
@@ -32,16 +33,14 @@ class _CourseCursor(Timeline):
             return (Delivery(0, 0, client.author, text_of(record.run, client.author, n)) for n in timeline.received)
 
         super().__init__(ReceiverHistory(client.name, Stream(deliveries), True), (client.author,), client.findings)
-        self._timeline = timeline
-        self._is_confirmed = client.was_stopped  # the router had accepted the timeline at `opened_ns`
+        self._record, self._timeline = record, timeline
+        self._was_stopped = client.was_stopped  # if so, the router had accepted the timeline at `opened_ns`
         self._since_ns = timeline.opened_ns if client.was_stopped else -1
         self._last = client.last
         self._is_begun = False
         self._texts: dict[int, str] = {}  # of the missing posts, by number; a stored text can have a line end
-        if timeline.ended_ns:
-            self._is_short = not excuses_deliveries(record, timeline, client.was_stopped)
-        else:
-            self._is_short = max(timeline.received, default=0) < client.last
+        self._is_short = max(timeline.received, default=0) < client.last
+        self._newest_sent_ns = 0  # of the posts that it has received
 
     @property
     def number(self) -> int | None:
@@ -52,18 +51,26 @@ class _CourseCursor(Timeline):
         return self._is_begun or post.write.invoked_ns > self._since_ns or None
 
     def must_reach(self, post: StoredPost) -> bool:
-        return self._is_short and (bool(self._timeline.ended_ns) or post.write.number <= self._last)
+        if self._timeline.ended_ns:
+            since_ns = self._excused_since_ns()
+            return since_ns == NEVER or 0 < post.write.invoked_ns < since_ns  # 0: its author's history lacks it
+        return self._is_short and post.write.number <= self._last
 
     def describe(self, post: StoredPost, is_received: bool) -> str:
         sentence = super().describe(post, is_received)
         if self.head:
             return sentence
-        how = "ended without a fault of that router" if self._timeline.ended_ns else "was silent from then on"
+        if not self._timeline.ended_ns:
+            how = "was silent from then on"
+        elif self._excused_since_ns() == NEVER:
+            how = "ended without a fault of that router"
+        else:
+            how = "was silent long before the fault of that router"
         return f"{sentence}: its timeline at {self._timeline.router} {how}"
 
     def begin(self, backlog: Iterator[StoredPost]) -> None:
         for n, post in enumerate(backlog):
-            if n and self._is_confirmed and self.is_due(post):  # it was sent too late for the backlog
+            if n and self._was_stopped and self.is_due(post):  # it was sent too late for the backlog
                 self.expect(post, is_received=False)
             elif self.head:
                 self._compare(post)
@@ -85,9 +92,14 @@ class _CourseCursor(Timeline):
 
     def _compare(self, post: StoredPost) -> None:
         is_received = self.number == post.write.number
-        if not is_received:
+        if is_received:
+            self._newest_sent_ns = max(self._newest_sent_ns, post.write.invoked_ns)
+        else:
             self._texts[post.write.number] = post.write.text
         self.expect(post, is_received)
+
+    def _excused_since_ns(self) -> int:
+        return deliveries_excused_since_ns(self._record, self._timeline, self._newest_sent_ns, self._was_stopped)
 
 
 class CourseTimelines:

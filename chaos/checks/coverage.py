@@ -38,7 +38,6 @@ def coverage_gaps(
     return [
         *_faults(plan, record),
         *windows,
-        *_silent_timelines(record, seen),
         *_clients(record, seen),
         *_masters(record, seen),
     ]
@@ -79,17 +78,6 @@ def _idle_windows(
         if seconds >= ARRIVAL_SECONDS and not all(counts[n] for counts in logins):
             yield f"window {n}: no new client could log in"
         yield from (f"window {n}: {name} could not change any follow" for name in changes if not changes[name][n])
-
-
-def _silent_timelines(record: RunRecord, seen: Histories) -> Iterator[str]:
-    """Find timelines that were silent long before their end. The check of deliveries may excuse that end."""
-    ends_ns = {window.number: window.end_ns for window in record.windows}
-    healthy = [fault for fault in record.faults if fault.recovered_ns and fault.window in ends_ns]
-    for client in (one for one in seen.courses if one.reads):
-        for timeline in client.timelines:
-            n = bisect_right(healthy, timeline.last_received_ns or timeline.opened_ns, key=lambda one: one.recovered_ns)
-            if n < len(healthy) and ends_ns[healthy[n].window] < timeline.ended_ns:
-                yield f"window {healthy[n].window}: {client.name} received no post, although the cluster was healthy"
 
 
 def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:

@@ -150,7 +150,6 @@ class CourseTimeline:
     ended_ns: int = 0  # when the stream ended by itself; 0: the client closed it
     opened_ns: int = 0
     received: Collection[int] = ()  # the number of each post, in order of arrival; 0: a wrong text or author
-    last_received_ns: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -356,7 +355,6 @@ def read_course(path: Path) -> CourseHistory:
                 yield newest, line.at_ns
 
     entered, ends_ns, typed = list[tuple[HistoryLine, int, Numbers]](), dict[int, int](), 0  # with the posts before
-    last_ns: dict[int, int] = {}
     for line in file.read("enter", "typed", "got", "thrown out"):
         if line.event == "enter":
             entered.append((line, typed, Numbers()))
@@ -366,7 +364,6 @@ def read_course(path: Path) -> CourseHistory:
             ends_ns[len(entered) - 1] = line.at_ns
         elif entered:
             entered[-1][2].append(line.number)
-            last_ns[len(entered) - 1] = line.at_ns
     lasts = [*(before for _, before, _ in entered[1:]), typed]
     timelines = tuple(
         CourseTimeline(
@@ -375,7 +372,6 @@ def read_course(path: Path) -> CourseHistory:
             ended_ns=ends_ns.get(n, 0),
             opened_ns=enter.at_ns,
             received=Stream(received.read),
-            last_received_ns=last_ns.get(n, 0),
         )
         for n, (enter, before, received) in enumerate(entered)
     )

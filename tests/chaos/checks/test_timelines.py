@@ -28,12 +28,12 @@ BEFORE, BACKLOG, AFTER = [*range(1, 60)], [*range(170, 150, -1)], [*range(171, P
 INVENTED = "received although refused or never written"
 
 
-def with_course(second: Sequence[int], ended_ms: int = 0, noticed_ms: int = 310, last_ms: int = 1300) -> Histories:
+def with_course(second: Sequence[int], ended_ms: int = 0, noticed_ms: int = 310) -> Histories:
     """Add a course client that is disconnected, fails to connect once, and then opens a `second` timeline."""
     timelines = (
         CourseTimeline(ROUTER, (), noticed_ms * MS, 1, BEFORE),
         CourseTimeline(ROUTER, (), 520 * MS, 510 * MS),
-        CourseTimeline(ROUTER, ("r/c/1",), ended_ms * MS, 850 * MS, second, last_ms * MS),
+        CourseTimeline(ROUTER, ("r/c/1",), ended_ms * MS, 850 * MS, second),
     )
     typed = Delivery(1, position(1, POSTS + 1), "c", "r/c/1")
     receivers = tuple(replace(one, deliveries=(*one.deliveries, typed)) for one in RECEIVERS)
@@ -82,12 +82,6 @@ def test_one_wrong_delivery_to_a_course_client_fails(second: Sequence[int], wron
 def test_a_disconnection_without_a_fault_of_the_router_fails(record: RunRecord, seen: Histories) -> None:
     assert "ended without a fault" in only_reason(check_run(PLAN, record, seen))
     assert check_run(PLAN, replace(record, finished=False), seen).word is Word.NO_VERDICT
-
-
-@pytest.mark.parametrize(("last_ms", "word"), [(1290, Word.PASS), (860, Word.NO_VERDICT)])
-def test_a_kill_of_the_router_excuses_no_silence_in_an_earlier_window(last_ms: int, word: Word) -> None:
-    record = replace(ROUTER_KILLED, faults=tuple(replace(fault, target="router") for fault in RECORD.faults))
-    assert check_run(PLAN, record, with_course(BACKLOG, 1310, last_ms=last_ms)).word is word
 
 
 def test_without_a_full_read_timelines_are_checked_as_far_as_a_follower_has_read() -> None:
