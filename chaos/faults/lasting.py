@@ -87,7 +87,7 @@ class Place:
 class Lasting(BaseFault):
     """A fault that lasts until it is undone.
 
-    To add one, define `kind`, `do`, `proof` and `undo`, and register it in __init__.py.
+    To add one, define `kind`, `do`, `proof` and `undo`, and register it in __init__.py and records/kinds.py.
     """
 
     lasts = True

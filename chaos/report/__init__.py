@@ -8,18 +8,18 @@ It is named after the start of the run. The link `latest` beside it points to th
     report.html            the report for people: one file that works offline
     report.json            the report for programs, described below
     junit.xml              for CI servers: a test for each fault, each guarantee, and the verdict
-    plan.json              `seed`, `window_seconds`, `budgets_ms` by kind of fault, and `steps` (plan.py)
-    run.jsonl              what the runner did and saw (record.py)
-    history/NAME.jsonl     what one client did and saw (history.py). NAME is writer-N, probe-N, follower-N, course-N,
-                           mixer-N, live-N (the open timeline of that mixer), visitor-N, stopped-N, author-N or
-                           crowd-N. The full reads at the end are reread-HOST and mixed-N
+    plan.json              `seed`, `window_seconds`, `budgets_ms` by kind of fault, and `steps` (records/plan.py)
+    run.jsonl              what the runner did and saw (records/record.py)
+    history/NAME.jsonl     what one client did and saw (records/history.py). NAME is writer-N, probe-N, follower-N,
+                           course-N, mixer-N, live-N (the open timeline of that mixer), visitor-N, stopped-N, author-N
+                           or crowd-N. The full reads at the end are reread-HOST and mixed-N
     history/NAME.stderr    the error output of that client
     history/NAME.receipts  each delivery to one process of the crowd, in 10 bytes (history.RECEIPT)
-    events/                the journal of each host during the run (journal.py)
+    events/                the journal of each host during the run (records/journal.py)
     crash.txt              a traceback, if the runner has failed unexpectedly
 
 `sns-chaos report` creates the first three from the others. Each line of a .jsonl file is one event: `e` is its name,
-and `t` its time in ns of the runner's monotonic clock (lines.py).
+and `t` its time in ns of the runner's monotonic clock (records/lines.py).
 
 Terms
 -----
@@ -46,7 +46,8 @@ report.json
     downtime                  the figures of the page's tables, by row (rows.py; docs/chaos.md has an example)
     too_busy                  whether a tenth of the shams were as slow as the median kill of the leader
     checks                    the guarantees: `name`, `title` (for people), `looked_at` (the amount of data; empty:
-                              none), `problem` (empty: passed) and `needs` (what a run must have for this check)
+                              none), `problem` (empty: passed; else one or more lines) and `needs` (what a run must have
+                              for this check)
     acknowledged, lost, duplicated, out_of_order, invented
                               numbers of posts
     findings                  the first hundred of `lost`, `duplicated`, `out_of_order`, `invented`, `course` and

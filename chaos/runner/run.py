@@ -1,4 +1,4 @@
-"""Runs a plan: starts the clients, injects one fault in each window, stops the clients, and reads everything again.
+"""Runs a plan: starts the clients, injects one fault in each window, and ends the run with finish.py.
 
 The verdict comes later, from the files.
 """
