@@ -4,14 +4,15 @@ Read a host's clock just before each use. Then neither a wrong clock nor an earl
 """
 
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta, tzinfo
 from decimal import Decimal
 from pathlib import Path
 
 from chaos.hosts.remotes import Remote, RemoteError
 
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")  # containers share it, and the wall clock, with their machine
-_SCRIPT = f"echo ready; cat {_BOOT_ID}; while read -r line; do date +%s%N; done"
+_SCRIPT = f"echo ready; echo $(date +%z; cat {_BOOT_ID}); while read -r line; do date +%s%N; done"
 _ROUND_TRIPS = 8
 
 
@@ -19,6 +20,12 @@ _ROUND_TRIPS = 8
 class HostClock:
     ahead_ns: int  # of the runner's monotonic clock
     error_ns: int = 0  # the most by which that is wrong
+    zone: tzinfo | None = None  # None: that of this machine
+
+    def time_of_day(self, at_ns: int) -> str:
+        """Return what this clock shows at a time of the runner, in ISO 8601 with the host's zone."""
+        utc = datetime.fromtimestamp(0, UTC) + timedelta(microseconds=(at_ns + self.ahead_ns) // 1000)
+        return utc.astimezone(self.zone).isoformat(timespec="milliseconds")
 
     def instant(self, seconds: str, asked_ns: int, done_ns: int) -> tuple[int, int]:
         """Return the runner's time of a host's `seconds` since 1970, and its error.
@@ -44,16 +51,17 @@ def read_clock(remote: Remote) -> HostClock:
         return _own_clock()
     running = remote.start(_SCRIPT, "ready")
     try:
-        boot_id = next(running.output).strip()
+        offset, _, boot_id = next(running.output).strip().partition(" ")
+        zone = datetime.strptime(offset, "%z").tzinfo
         if _BOOT_ID.exists() and boot_id == _BOOT_ID.read_text().strip():
-            return _own_clock()
+            return replace(_own_clock(), zone=zone)
         trips = []
         for _ in range(_ROUND_TRIPS):
             asked_ns = time.monotonic_ns()
             running.send("\n")
             host_ns = int(next(running.output))
             half_ns = (time.monotonic_ns() - asked_ns) // 2 + 1
-            trips.append(HostClock(host_ns - asked_ns - half_ns, half_ns))
+            trips.append(HostClock(host_ns - asked_ns - half_ns, half_ns, zone))
     except (StopIteration, ValueError, OSError) as e:
         raise RemoteError(remote.host.name, _SCRIPT, -1, str(e) or "the connection was lost") from e
     finally:

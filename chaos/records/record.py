@@ -43,6 +43,7 @@ class FaultRecord:
     sham_ns: int = 0  # when the host sent signal 0, just before; 0: not recorded
     clock_error_ns: int = 0  # the most by which these two are wrong
     tried_ns: int = 0  # of a fault that was not injected: when an attempt began that may have had an effect
+    time_of_day: str = ""  # of `at_ns` by the host's clock and zone, in ISO 8601; empty: not recorded
 
     @property
     def at_ns(self) -> int:

@@ -135,7 +135,7 @@ class FaultWindow:
                 retry(lambda: self._look().ready(), self.recover_seconds, clock=self.baseline.clock)
             except NotYet as unhealthy:  # the service has failed, not the runner
                 record = self._record(fault, victim, Injection(asked_ns, done_ns, "", ""))
-                return replace(record, problem=f"{e}; {unhealthy}")
+                return replace(record, problem=f"{e}; {unhealthy}", time_of_day=clock.time_of_day(asked_ns))
             raise
         finally:
             self.traffic.set_probe_quick(False)
@@ -175,6 +175,7 @@ class FaultWindow:
             signal_ns, error_ns = _instant(clock, injection) if fault.runs_on_host else (injection.asked_ns, 0)
             record = self._record(fault, victim, injection)
             record = replace(record, signal_ns=signal_ns, sham_ns=sham_ns, clock_error_ns=max(error_ns, sham_error_ns))
+            record = replace(record, time_of_day=clock.time_of_day(signal_ns))
             self.recorder.fault(record)
             self.traffic.post_to_crowd()
             self.watch.sleep(seconds)

@@ -80,7 +80,7 @@ class FakeHosts:
 
     def start(self, command: str, word: str) -> SimpleNamespace:
         """Answer as another machine does when the runner reads its clock."""
-        answers = ["another boot id"]
+        answers = ["+0530 another-boot-id"]
         return SimpleNamespace(
             output=iter(answers.pop, None),
             send=lambda _: answers.append(str(time.time_ns() + self.clock_ahead_ns)),
