@@ -1,10 +1,12 @@
 """Writes report.html, the report for people. It is one file that works offline."""
 
+import contextlib
 import os
 import re
 import shlex
 import sys
 from dataclasses import asdict
+from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
@@ -44,6 +46,7 @@ def write_html(run: Run) -> None:
         recovery=recovery,
         duration=duration,
         why=partial(_why, run),
+        time_of_day=partial(time_of_day, run.record.started),
         repeat=repeat_command(run),
         kind_of=kind_of,
         around=partial(_around, Slices(run.record.journal, lambda entry: (entry.at_ns, entry.at_ns))),
@@ -75,6 +78,21 @@ def _why(run: Run, checked: CheckedFault) -> str:
     if steps.acknowledged is not None:
         parts.append(f"a new post was acknowledged after {duration(steps.acknowledged)}")
     return f"Failover: {', '.join(parts)}.{later}"
+
+
+def time_of_day(started: str, fault: FaultRecord) -> str:
+    """Return the time of a fault as `sns logs` shows it on the fault's host, and the zone. Empty if it is unknown.
+
+    If the record lacks the host's zone, use the one of `started`, never that of the machine that writes the page.
+    """
+    with contextlib.suppress(ValueError):  # the record has no time
+        if fault.time_of_day:
+            at = datetime.fromisoformat(fault.time_of_day)
+        else:
+            zone = datetime.fromisoformat(started).tzinfo if started else UTC
+            at = datetime.fromtimestamp(float(fault.host_clock), zone)
+        return f"{at:%Y-%m-%d %H:%M:%S}.{at.microsecond // 1000:03} {at:%z}"
+    return ""
 
 
 def repeat_command(run: Run) -> str:

@@ -33,6 +33,7 @@ def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: 
         report = json.loads((output / "latest/report.json").read_text())
         page = (output / "latest/report.html").read_text()
     assert "sns-chaos run --local --plan " in page
+    assert page.count("<time>") == 6
     assert all("Ansible and SSH were not used" in text for text in (printed, page))
     assert report["verdict"] == "pass", printed
     by_kind = {fault["kind"]: fault for fault in report["faults"]}
