@@ -1,52 +1,88 @@
-"""Prints the report on a terminal."""
+"""Prints the report on a terminal: the checks, one table, and the verdict."""
 
+import textwrap
+from collections.abc import Iterator, Sequence
+
+import rich.box
 import rich.table
 from rich.console import Console
+from rich.padding import Padding
+from rich.text import Text
 
 from chaos.checks.verdict import Word
+from chaos.measures.waits import Client
 from chaos.report.contents import Run
-from chaos.report.guarantees import checks
+from chaos.report.guarantees import Check, checks
 from chaos.report.summary import summary
-from chaos.report.tables import PROBED, Table, crowd_waits, first_screen, longest_waits
+from chaos.report.tables import NAMES, PROBED, UNIT, Cell, by_measure
 
 _COLOURS = {Word.PASS: "green", Word.FAIL: "red"}
+_INDENT = "    "
+_NARROW_WIDTH = 10  # of a column of figures, so that the crowd leaves room for the names of faults
 
 
 def show(console: Console, run: Run) -> None:
-    """Print the waits by fault, the checked guarantees and the verdict, and then the page's first screen."""
-    verdict = run.verdict
-    first = first_screen(run.rows)
-    # More kinds of clients do not fit into 80 columns.
-    for table in (longest_waits(run.rows, PROBED), crowd_waits(run.rows, run.seen.crowd_size)):
-        if table.lines and table not in first:
-            console.print(_drawn(table))
-    console.print(run.load_note, soft_wrap=True)
-    if run.clock_error_ms:
-        console.print(f"The instants of the kills are exact to {run.clock_error_ms:.1f} ms.")
+    """Print the checks, what each fault cost, and the verdict. Text from the run is never read as markup."""
     for check in checks(run):
-        if check.problem:
-            console.print(f"broken  {check.title}: {check.problem}", style="red", markup=False, soft_wrap=True)
-        elif check.looked_at:
-            console.print(f"held  {check.title} ({check.looked_at})", soft_wrap=True)
-        else:
-            console.print(f"not checked  {check.title} (needs {check.needs})", soft_wrap=True)
-    style = f"bold {_COLOURS.get(verdict.word, 'yellow')}"
-    console.print(verdict.word, style=style)
-    for reason in verdict.reasons:
-        console.print(f"  - {reason}", markup=False)
-    console.print(f"report: {run.folder / 'report.html'}\n", markup=False, soft_wrap=True)
+        console.print(_check(check), soft_wrap=True)
+    if (table := _table(run)).row_count:
+        console.print()
+        console.print(table)
+    for note in _notes(run):
+        console.print(Text(note), soft_wrap=True)
+    console.print()
+    for line in _verdict(run):
+        console.print(line, soft_wrap=True)
+
+
+def _check(check: Check) -> Text:
+    if check.problem:
+        return Text(f"broken  {check.title}:\n{textwrap.indent(check.problem.rstrip(), _INDENT)}", style="red")
+    if check.looked_at:
+        return Text(f"held  {check.title} ({check.looked_at})")
+    return Text(f"not checked  {check.title} (needs {check.needs})")
+
+
+def _table(run: Run) -> rich.table.Table:
+    """Return a row for each fault, under the name of its measure. More kinds of clients do not fit into 80 columns."""
+    table = rich.table.Table(box=rich.box.SIMPLE_HEAD, show_edge=False, pad_edge=False, padding=(0, 0, 0, 1))
+    table.add_column(UNIT, overflow="fold")
+    has_crowd = any(row.crowd_ms for row in run.rows.values())
+    for heading in ("times", *(NAMES[kind] for kind in PROBED), *(["crowd"] if has_crowd else [])):
+        is_narrow = has_crowd and heading != NAMES[Client.COURSE]  # notes on course clients have the longest words
+        table.add_column(heading, justify="right", overflow="fold", max_width=_NARROW_WIDTH if is_narrow else None)
+    for measure, lines in by_measure(run.rows).items():
+        table.add_row(measure, style="bold")
+        for name, cells in lines.items():
+            crowd = [str(run.rows[name].crowd_ms.get("last", ""))] if has_crowd else []
+            table.add_row(*_line(name, cells), *crowd)
+    return table
+
+
+def _line(name: str, cells: Sequence[Cell]) -> Iterator[Padding | str]:
+    """Yield the name and the cells of a row. To save width, a note that holds for all clients stands under the name."""
+    _times, *clients = cells
+    shared = [note for note in clients[0].notes if all(note in cell.notes for cell in clients)]
+    yield Padding.indent("\n  ".join((name, *shared)), 2)
+    for cell in cells:
+        yield "\n".join((cell.figure, *(note for note in cell.notes if note not in shared)))
+
+
+def _notes(run: Run) -> Iterator[str]:
+    if any(row.crowd_ms for row in run.rows.values()):
+        yield f"The figure of the crowd is the longest wait of any of its {run.seen.crowd_size:,} clients."
+    if run.clock_error_ms:
+        yield f"The instants of the kills are exact to {run.clock_error_ms:.1f} ms."
+    if run.load_note:
+        yield run.load_note
+
+
+def _verdict(run: Run) -> Iterator[Text]:
     if run.warning:
-        console.print(run.warning, style="yellow", soft_wrap=True)
-    for table in first:
-        console.print(_drawn(table))
-    for n, sentence in enumerate(summary(run)):
-        console.print(sentence, style=None if n else style, markup=False, soft_wrap=True)
-
-
-def _drawn(table: Table) -> rich.table.Table:
-    drawn = rich.table.Table("fault", title=table.title, title_justify="left")
-    for heading in table.headings:
-        drawn.add_column(heading, justify="right")
-    for name, cells in table.lines.items():
-        drawn.add_row(name, *("\n".join((cell.figure, *cell.notes)) for cell in cells))
-    return drawn
+        yield Text(run.warning, style="yellow")
+    yield Text(f"report: {run.folder / 'report.html'}")
+    result, *sentences = summary(run)
+    yield Text(result, style=f"bold {_COLOURS.get(run.verdict.word, 'yellow')}")
+    for reason in run.verdict.reasons:
+        yield Text(f"  - {textwrap.indent(reason, _INDENT).strip()}")
+    yield from map(Text, sentences)

@@ -16,7 +16,7 @@ NAMES = {
 }
 PROBED = (Client.WRITES, Client.TIMELINE, Client.COURSE)  # the kinds that have a downtime
 _MAX_WORST = 3  # faults on the first screen, apart from kills
-_UNIT = "in ms: median (maximum)"
+UNIT = "ms: median (maximum)"
 
 Rows = Mapping[str, Row]
 
@@ -49,6 +49,16 @@ def first_screen(rows: Rows) -> list[Table]:
     return found
 
 
+def by_measure(rows: Rows) -> dict[str, Mapping[str, Sequence[Cell]]]:
+    """Return one line for each fault, by the name of its measure: the downtime of a kill, or else the longest wait."""
+    found = {}
+    if any(row.downtime_ms for row in faults_of(rows).values()):
+        found["Downtime"] = downtimes(rows).lines
+    if others := [name for name in worst_first(rows) if not rows[name].downtime_ms]:
+        found["Longest wait"] = longest_waits({name: rows[name] for name in (*others, NO_FAULT)}, PROBED).lines
+    return found
+
+
 def faults_of(rows: Rows) -> Rows:
     return {name: row for name, row in rows.items() if name not in (NO_FAULT, BASELINE)}
 
@@ -67,7 +77,7 @@ def downtimes(rows: Rows) -> Table:
             times = max(figure.samples for figure in row.downtime_ms.values()) if name == NO_FAULT else row.times
             cells = (Cell(str(row.downtime_ms.get(kind, "")), _disconnections(row, kind)) for kind in PROBED)
             lines[name] = (Cell(str(times)), *cells)
-    return Table(f"Downtime {_UNIT}", ("times", *(NAMES[kind] for kind in PROBED)), lines)
+    return Table(f"Downtime in {UNIT}", ("times", *(NAMES[kind] for kind in PROBED)), lines)
 
 
 def longest_waits(rows: Rows, kinds: Sequence[Client] = tuple(NAMES)) -> Table:
@@ -76,7 +86,7 @@ def longest_waits(rows: Rows, kinds: Sequence[Client] = tuple(NAMES)) -> Table:
 
     measured = {name: row for name, row in rows.items() if row.longest_wait_ms}
     lines = {name: (Cell(str(row.times)), *(cell(row, kind) for kind in kinds)) for name, row in measured.items()}
-    return Table(f"Longest wait {_UNIT}", ("times", *(NAMES[kind] for kind in kinds)), lines)
+    return Table(f"Longest wait in {UNIT}", ("times", *(NAMES[kind] for kind in kinds)), lines)
 
 
 def crowd_waits(rows: Rows, size: int) -> Table:
@@ -86,7 +96,7 @@ def crowd_waits(rows: Rows, size: int) -> Table:
         if row.crowd_ms
     }
     return Table(
-        f"Longest wait of a crowd of {size:,} clients {_UNIT}", ("times", "median client", "last client"), lines
+        f"Longest wait of a crowd of {size:,} clients in {UNIT}", ("times", "median client", "last client"), lines
     )
 
 

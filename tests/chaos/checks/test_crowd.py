@@ -117,8 +117,8 @@ def test_all_reports_show_the_waits_of_the_crowd(tmp_path: Path) -> None:
     folder.mkdir()
     write_crowd(folder, late_after_the_first_fault)
     printed = CliRunner().invoke(cli, ["report", str(folder)]).output
-    rows = [line.replace("│", " ").split() for line in printed.partition("crowd of 10 clients")[2].splitlines()]
-    assert ["kill", "of", "leader", "1", "4", "500"] in rows
+    assert next(line for line in printed.splitlines() if line.startswith("  kill of leader")).split()[-1] == "500"
+    assert "its 10 clients" in printed
     assert "the median client waited 4 ms, the last client 500 ms" in (folder / "report.html").read_text()
     report = json.loads((folder / "report.json").read_text())
     assert report["faults"][0]["crowd_ms"] == {"median": 4, "last": 500}
