@@ -6,7 +6,7 @@ so the cases use only the public names of the client library.
     cases.py      the list of cases, and the process that runs one
     lasting.py    what four kinds of clients wait during a fault
     faults.py     the faults, with preload.c inside the masters
-    waits.py      the waits of one client, and the definition of "recovered"
+    waits.py      the waits of the clients, and their row in the table
     library.py    the client library on a slow line, without a quorum, and in a crowd
     etcd.py       etcd with a slow disk
 """

@@ -16,14 +16,16 @@ from bench.slow.waits import Row
 from bench.tables import paragraphs, table
 from chaos.command import output_option
 from chaos.errors import CannotRun
+from chaos.measures.recovery import FACTOR, MARGIN_MS, MIN_SECONDS
 from chaos.traffic.helpers import with_death_signal
 
 _GROUPS = {name: name.partition("-")[0] for name in CASES}
 _SPARE_SECONDS = 300  # for a case, beside its fault
-_LEGEND = """\
-- ms: the median before the fault / the median in its last fifth / the longest wait.
-- recovered: from then on, calls take at most three times as long as before, apart from single ones.
-- under 100 ms: like recovered, but calls may always take that long. Other work on the machine disturbs this less.
+_LEGEND = f"""\
+- ms: the usual wait before the fault / in its last third / the longest wait. The usual wait is a median over time.
+- recovered: the usual wait in the last third is at most {FACTOR:g} times that before the fault, plus {MARGIN_MS:g} ms.
+  The chaos report has the same rule. The seconds are the earliest instant from which the usual wait keeps this limit.
+- under 100 ms: like recovered, but the limit is at least 100 ms. Other work on the machine disturbs this less.
 - refusals: how often a master stopped serving. named: when `sns status` first had a problem with the host's name.
 - The status is polled twice a second. Seconds count from the moment at which the fault has its full strength."""
 
@@ -36,7 +38,13 @@ _LEGEND = """\
     metavar="CASE",
     help="Run only this case, or all with this first word. Repeatable.",
 )
-@click.option("--seconds", type=click.FloatRange(1), default=30, show_default=True, help="Let each fault last so long.")
+@click.option(
+    "--seconds",
+    type=click.FloatRange(1),
+    default=30,
+    show_default=True,
+    help=f"Let each fault last so long. To tell whether clients recover, give at least {MIN_SECONDS:g}.",
+)
 @click.option("--against", metavar="COMMIT", help="Also measure the servers and library of this commit, from 0.4.0 on.")
 @output_option("build/bench", "Keep the tables and the clusters' logs in this folder.", file_okay=False)
 def command(only: Sequence[str], seconds: float, against: str | None, output: Path) -> None:

@@ -1,28 +1,23 @@
-"""Records the waits of clients, and computes when they have recovered from a fault.
+"""Records the waits of clients around a fault, and turns them into a row of the table.
 
-A client makes one call after the other. A call is *late* if it fails, or takes more than FACTOR times the client's
-median before the fault. Single late calls also occur without a fault. So a client *suffers* only while late calls, with
-their pauses, fill more than a third of a second. It has *recovered* when it suffers for the last time.
+A client makes one call after the other. chaos/measures/recovery.py decides whether and when it has recovered.
 """
 
 import asyncio
 import contextlib
-import statistics
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
 import grpc
 
+from chaos.measures.downtime import NEVER, Wait, longest_ms, usual_ms
+from chaos.measures.recovery import Outcome, Recovery, last_third_ns
 from tinysns.client import SnsError
 
-FACTOR = 3
 PAUSE_SECONDS = 0.05
-_WINDOW_SECONDS = 1.0
-_MAX_LATE_SHARE = 1 / 3
 _BEFORE_SECONDS = 3.0
-_LAST_SHARE = 0.2  # of the fault's time: a client that suffers in it has not recovered
 
 Row: TypeAlias = dict[str, str]
 """The cells of a case, by their headings."""
@@ -38,10 +33,6 @@ class Call:
     ended: float
     has_failed: bool = False
 
-    @property
-    def seconds(self) -> float:
-        return self.ended - self.began
-
 
 @dataclass(frozen=True, slots=True)
 class Waits:
@@ -52,40 +43,52 @@ class Waits:
     full_at: float
     ended: float
 
-    def _recovered(self, allowed_seconds: float = 0) -> str:
-        """Return the seconds from `full_at` until all clients have recovered, or "never"; and the last clients."""
-        until = {name: self._suffers_until(calls, allowed_seconds) for name, calls in self.calls.items()}
-        if still := [name for name, at in until.items() if at > self._last_part_at]:
-            return f"never ({', '.join(still)})"
-        name = max(until, key=until.__getitem__)
-        return f"{until[name] - self.full_at:.1f} ({name})" if until[name] > self.full_at else "0"
-
     def row(self) -> Row:
-        row = {"recovered, s": self._recovered(), "under 100 ms, s": self._recovered(0.1)}
+        row = {"recovered, s": self._recovered(), "under 100 ms, s": self._recovered(allowed_ms=100)}
         for name, calls in self.calls.items():
-            last = [call.seconds for call in calls if call.ended > self._last_part_at] or [calls[-1].seconds]
-            longest = max(call.seconds for call in calls if call.ended > self.began)
-            waits = (self._usual_seconds(calls), statistics.median(last), longest)
-            row[f"{name}, ms"] = " / ".join(f"{1000 * seconds:,.{int(seconds < 0.01)}f}" for seconds in waits)
+            usual = self._recovery(calls)
+            longest = longest_ms(_waits(calls), _ns(self.began), _ns(self.ended))
+            row[f"{name}, ms"] = " / ".join(map(_figure, (usual.before_ms, usual.last_third_ms, longest)))
         return row | {"failed calls": str(sum(call.has_failed for calls in self.calls.values() for call in calls))}
 
-    @property
-    def _last_part_at(self) -> float:
-        return self.ended - _LAST_SHARE * (self.ended - self.full_at)
+    def _recovered(self, allowed_ms: float = 0) -> str:
+        """Return the seconds from `full_at` until all clients have recovered, or "never"; and the last clients."""
+        found = {name: self._recovery(calls, allowed_ms) for name, calls in self.calls.items()}
+        if never := [name for name, one in found.items() if one.outcome is Outcome.NOT_RECOVERED]:
+            return f"never ({', '.join(never)})"
+        if any(one.outcome is Outcome.TOO_SHORT for one in found.values()):
+            return Outcome.TOO_SHORT
+        since_ns = _ns(self.full_at)
+        at_ns, name = max((one.holds_from_ns(_waits(self.calls[name]), since_ns), name) for name, one in found.items())
+        seconds = round((at_ns - since_ns) / 1e9, 1)
+        return f"{seconds} ({name})" if seconds else "0"
 
-    def _usual_seconds(self, calls: Sequence[Call]) -> float:
-        return statistics.median(call.seconds for call in calls if call.began < self.began)
+    def _recovery(self, calls: Sequence[Call], allowed_ms: float = 0) -> Recovery:
+        seconds = self.ended - self.full_at
+        before_ms = usual_ms(_waits(calls), _ns(calls[0].began), _ns(self.began))
+        last_third_ms = usual_ms(_waits(calls), *last_third_ns(_ns(self.full_at), seconds))
+        return Recovery(before_ms, last_third_ms, seconds, allowed_ms)
 
-    def _suffers_until(self, calls: Sequence[Call], allowed_seconds: float) -> float:
-        limit = max(allowed_seconds, FACTOR * self._usual_seconds(calls))
-        late = [call for call in calls if call.has_failed or call.seconds > limit]
-        for last in reversed(late):
-            since = last.ended - _WINDOW_SECONDS
-            recent = (call for call in late if since < call.ended <= last.ended)
-            filled = sum(call.ended - max(since, call.began - PAUSE_SECONDS) for call in recent)
-            if filled > _MAX_LATE_SHARE * _WINDOW_SECONDS:
-                return last.ended
-        return self.began
+
+def _waits(calls: Sequence[Call]) -> Iterator[Wait]:
+    """Yield the waits of a client. After a failed call, it waits until a later one succeeds."""
+    began_ns = None
+    for call in calls:
+        if began_ns is None:
+            began_ns = _ns(call.began)
+        if not call.has_failed:
+            yield Wait(began_ns, _ns(call.ended))
+            began_ns = None
+    if began_ns is not None:
+        yield Wait(began_ns, NEVER)
+
+
+def _ns(seconds: float) -> int:
+    return round(seconds * 1e9)
+
+
+def _figure(ms: float | None) -> str:
+    return "–" if ms is None else f"{ms:,.{int(ms < 10)}f}"
 
 
 async def measure(probes: Mapping[str, Probe], fault: Fault, seconds: float) -> Waits:

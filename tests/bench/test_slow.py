@@ -7,6 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from bench.slow.waits import PAUSE_SECONDS, Call, Waits
+from chaos.measures.recovery import FACTOR, MARGIN_MS, MIN_SECONDS
 
 USUAL = 0.01
 
@@ -29,10 +30,16 @@ def recovered(follower: list[Call], full_at: float = 0) -> str:
     return row(follower, full_at)["recovered, s"]
 
 
-def test_the_limit_is_three_times_the_wait_before_the_fault() -> None:
-    assert recovered(calls(lambda _: 2.9 * USUAL)) == "0"
-    assert recovered(calls(lambda _: 3.1 * USUAL)) == "never (follower)"
-    assert row(calls(lambda _: 3.1 * USUAL))["under 100 ms, s"] == "0"
+def test_the_limit_is_that_of_the_chaos_report() -> None:
+    limit = FACTOR * USUAL + MARGIN_MS / 1000
+    assert recovered(calls(lambda _: limit - 0.001)) == "0"
+    assert recovered(calls(lambda _: limit + 0.001)) == "never (follower)"
+    assert row(calls(lambda _: 0.099))["under 100 ms, s"] == "0"
+    assert row(calls(lambda _: 0.101))["under 100 ms, s"] == "never (follower)"
+
+
+def test_a_short_fault_is_too_short_to_tell() -> None:
+    assert recovered(calls(lambda _: USUAL), full_at=31 - MIN_SECONDS) == "too short to tell"
 
 
 def test_recovery_counts_from_the_full_fault_to_the_end_of_the_wait() -> None:
@@ -40,8 +47,15 @@ def test_recovery_counts_from_the_full_fault_to_the_end_of_the_wait() -> None:
     assert [recovered(follower, full_at) for full_at in (0, 3, 5)] == ["4.0 (follower)", "1.0 (follower)", "0"]
 
 
-def test_a_relapse_counts() -> None:
-    assert recovered(calls(lambda now: max(USUAL, (2 if now < 19 else 20) - now))) == "20.0 (follower)"
+def test_a_relapse_counts_if_it_outlasts_the_good_time_before_it() -> None:
+    assert recovered(calls(lambda now: max(USUAL, (2 if now < 5 else 9) - now))) == "9.0 (follower)"
+    assert recovered(calls(lambda now: max(USUAL, (2 if now < 5 else 7) - now))) == "2.0 (follower)"
+
+
+def test_failed_calls_wait_for_the_next_success() -> None:
+    found = row(calls(lambda _: USUAL, fails_until=4))
+    assert found["recovered, s"] == "4.0 (follower)"
+    assert found["follower, ms"].startswith("10 / 10 / 3,9")
 
 
 def test_a_single_late_call_shows_only_as_the_longest_wait() -> None:
@@ -50,8 +64,8 @@ def test_a_single_late_call_shows_only_as_the_longest_wait() -> None:
     assert found["follower, ms"].endswith("/ 200")
 
 
-def test_a_good_median_does_not_hide_frequent_late_calls() -> None:
-    assert recovered(calls(lambda now: 0.2 if now % 0.5 < 0.1 else USUAL)) == "never (follower)"
+def test_many_quick_calls_do_not_hide_that_late_ones_fill_the_time() -> None:
+    assert recovered(calls(lambda now: 0.7 if now % 1 < 0.1 else USUAL)) == "never (follower)"
 
 
 def test_a_call_without_an_end_is_no_recovery() -> None:
