@@ -1,4 +1,4 @@
-"""A real run passes, but never with one damaged timeline. The runs of release 0.4.0 keep their verdict."""
+"""A real run passes, but never with one damaged timeline. The runs of earlier releases keep their verdict."""
 
 import json
 import random
@@ -108,8 +108,9 @@ def test_a_torn_history_gives_no_verdict(tmp_path: Path, kind: str) -> None:
 
 
 @pytest.mark.usefixtures("empty_picture")
-def test_a_run_of_release_0_4_0_is_reported_and_compared(tmp_path: Path) -> None:
-    old, new = unpack("0.4.0", tmp_path / "old"), unpack("0.4.0", tmp_path / "new")
+@pytest.mark.parametrize("release", ["0.4.0", "0.5.0"])
+def test_a_run_of_an_earlier_release_is_reported_and_compared(tmp_path: Path, release: str) -> None:
+    old, new = unpack(release, tmp_path / "old"), unpack(release, tmp_path / "new")
     assert CliRunner().invoke(cli, ["report", str(new)]).exit_code == 0
     before, after = (json.loads((folder / "report.json").read_text()) for folder in (old, new))
     for key in ("verdict", "reasons", "acknowledged", "findings", "receivers", "downtime_ms"):

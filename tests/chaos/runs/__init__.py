@@ -1,6 +1,7 @@
 """Run directories of real runs on a playground with three hosts.
 
     0.4.0     recorded by that release, with its report.json
+    0.5.0     recorded by that release, with its report.json
     current   has every delivery to course clients
 
 To record one, run this command. Pack plan.json, run.jsonl, history/ and events/, without the paths of your machine.
