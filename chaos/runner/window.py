@@ -55,6 +55,9 @@ class FaultWindow:
     watch: Watch = field(default_factory=Watch)
     _attempt: FaultRecord = field(init=False)  # the record of this window if its injection fails
 
+    def __post_init__(self) -> None:
+        self._attempt = FaultRecord(self.number, self.step.kind, self.step.target)
+
     @property
     def seconds_left(self) -> float:
         """The planned time of this window and all later ones."""
@@ -67,7 +70,6 @@ class FaultWindow:
         recorded_ns = time.monotonic_ns()
         self.baseline.forget_calls()
         retry(lambda: self._look().ready(), HEALTHY_SECONDS, clock=self.baseline.clock)
-        self._attempt = FaultRecord(self.number, self.step.kind, self.step.target)
         try:
             fault = self._inject(begin + seconds * self.step.offset)
         except (CannotInject, RemoteError, NotYet) as e:
@@ -81,9 +83,8 @@ class FaultWindow:
         self.watch.check()  # without its clients, a cluster can look as if it had failed
         self.recorder.fault(fault)
         self.on_progress(self._line(fault))
-        if self.baseline.kills < _BASELINE_KILLS and (
-            not self.baseline.kills or time.monotonic() + KILL_SECONDS < begin + seconds
-        ):
+        has_time = time.monotonic() + KILL_SECONDS < begin + seconds
+        if not self.baseline.kills or (has_time and self.baseline.kills < _BASELINE_KILLS):
             killed = self.baseline.kill()
             self.recorder.write("floor", ms=killed.gap_ms, downtime_ms=killed.downtime_ms)
         self.watch.sleep(begin + seconds - time.monotonic())
@@ -100,10 +101,8 @@ class FaultWindow:
 
         def attempt() -> None:
             self.watch.check()
-            slow_masters = len(self.observer.slow_hosts)
-            if missing := self.activity.missing(since_ns, is_last, slow_masters) or self.activity.silent(
-                fault.recovered_ns
-            ):
+            missing = self.activity.missing(since_ns, is_last, slow_masters=len(self.observer.slow_hosts))
+            if missing := missing or self.activity.silent(fault.recovered_ns):
                 raise NotYet(missing)
 
         with contextlib.suppress(NotYet):  # the verdict reports it
@@ -160,10 +159,7 @@ class FaultWindow:
         except NotYet as e:
             return replace(record, problem=str(e))
         return replace(
-            record,
-            recovered_ns=time.monotonic_ns(),
-            after=fault.after(cluster, victim),
-            waited_for=waited_for,
+            record, recovered_ns=time.monotonic_ns(), after=fault.after(cluster, victim), waited_for=waited_for
         )
 
     def _inject_and_undo(self, fault: BaseFault, victim: Victim, clock: HostClock, control: Injection) -> FaultRecord:
