@@ -1,6 +1,5 @@
-"""The checker finds each planted bug of a real service, and nothing else."""
+"""The checker finds five planted bugs of a real service in one short run. ../planted has a whole run for each claim."""
 
-import asyncio
 from contextlib import closing
 from unittest.mock import patch
 
@@ -17,12 +16,13 @@ from chaos.runner.observer import Observer
 from chaos.traffic.library_clients import Mixer
 from chaos.traffic.processes import Traffic
 from chaos.waiting import retry
-from tinysns.lessons.broken import UNLUCKY
-from tinysns.local.local_cluster import LocalCluster
+from tests.chaos.planted import bugs
+from tests.chaos.planted.planting import cluster_with
 
 pytestmark = pytest.mark.cluster
 
 RUN = "planted"
+BUGS = (bugs.skip_post, bugs.lose_post, bugs.repeat_post, bugs.list_as_before, bugs.drop_follow)
 CHANGES = 100  # of follows, by each mixer, before their bug has certainly shown
 
 
@@ -34,10 +34,7 @@ class QuickMixer(Mixer):
 def verdict(tmp_path_factory: pytest.TempPathFactory) -> Verdict:
     """Return the result of a run without any fault."""
     folder = tmp_path_factory.mktemp("run")
-    master = ("-m", "tinysns.lessons.broken", "planted")
-    with LocalCluster(tmp_path_factory.mktemp("service"), 3, run_master=master) as service:
-        service.start()
-        asyncio.run(service.ready())
+    with cluster_with(BUGS, tmp_path_factory.mktemp("service")) as service:
         load = Load(writers=3, followers=1, mixers=2)
         traffic = Traffic(folder, RUN, service.routers, load, masters=list(service.masters.values()))
         with traffic, closing(RunRecorder(folder)) as recorder, patch("chaos.traffic.processes.Mixer", QuickMixer):
@@ -49,25 +46,25 @@ def verdict(tmp_path_factory: pytest.TempPathFactory) -> Verdict:
 
 
 def all_have_met_their_bug(seen: Histories) -> None:
-    assert min(len(writer.writes) for writer in seen.writers) > UNLUCKY
+    assert min(len(writer.writes) for writer in seen.writers) > bugs.SKIPPED_POST
     assert min(len(mixer.changes) for mixer in seen.mixers) >= CHANGES
 
 
-def unlucky(author: int) -> str:
-    return f"{RUN}/{RUN}-w{author}/{UNLUCKY}"
+def post(number: int) -> str:
+    return f"{RUN}/{RUN}-w1/{number}"
 
 
 def test_a_post_that_is_left_out_at_the_fan_out_is_lost_for_its_follower_only(verdict: Verdict) -> None:
     sentences = {finding.text: finding.sentence for finding in verdict.delivered.lost}
-    assert "follower-1 never received it" in sentences[unlucky(1)]
+    assert "follower-1 never received it" in sentences[post(bugs.SKIPPED_POST)]
 
 
 def test_a_post_that_was_acknowledged_before_it_was_safe_is_lost(verdict: Verdict) -> None:
-    assert {finding.text for finding in verdict.delivered.lost} == {unlucky(1), unlucky(2)}
+    assert {finding.text for finding in verdict.delivered.lost} == {post(bugs.SKIPPED_POST), post(bugs.LOST_POST)}
 
 
 def test_a_retry_that_was_executed_again_is_duplicated(verdict: Verdict) -> None:
-    assert {finding.text for finding in verdict.delivered.duplicated} == {unlucky(3)}
+    assert {finding.text for finding in verdict.delivered.duplicated} == {post(bugs.REPEATED_POST)}
 
 
 def test_a_stale_list_and_a_lost_follow_are_wrong_answers(verdict: Verdict) -> None:

@@ -22,6 +22,8 @@ from chaos.runner.observer import Observer
 from chaos.runner.window import FaultWindow
 from chaos.traffic.processes import Traffic
 from chaos.waiting import NotYet, retry
+from tests.chaos.planted.bugs import drop_post_with_master
+from tests.chaos.planted.planting import cluster_with
 from tinysns.local.local_cluster import LocalCluster
 
 pytestmark = pytest.mark.cluster
@@ -29,10 +31,7 @@ pytestmark = pytest.mark.cluster
 
 @pytest.fixture(scope="module")
 def service(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    slave = ("-m", "tinysns.lessons.broken", "slave")
-    with LocalCluster(tmp_path_factory.mktemp("service"), 3, run_slave=slave) as service:
-        service.start()
-        asyncio.run(service.ready())
+    with cluster_with([drop_post_with_master], tmp_path_factory.mktemp("service")) as service:
         yield service
 
 
