@@ -24,6 +24,9 @@ class Finding:
     text: str
     sentence: str
 
+    def __str__(self) -> str:
+        return f"{self.text.rstrip()}: {self.sentence}"  # the post of a course client can have a line end
+
 
 class Wrong(Enum):
     LOST = auto()

@@ -64,11 +64,11 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     leaders, states = tuple(two_leaders(record.leaders)), tuple(different_states(record.digests))
     posts = by_window(record, (write.answered_ns for write in seen.acknowledged))
     faults, between = measure(plan, record, seen, posts)
-    stopped = tuple(f"{finding.text}: {finding.sentence}" for finding in timelines.of_stopped_followers[:3])
+    stopped = tuple(map(str, timelines.of_stopped_followers[:3]))
     not_recovered, crashed = tuple(_not_recovered(record)), crashes(record)
     failures = (
         *_wrong_posts(delivered, course),
-        *(f"{len(follows)} follows are wrong, the first is {f.text}: {f.sentence}" for f in follows[:1]),
+        *(f"{len(follows)} follows are wrong, the first is {first}" for first in follows[:1]),
         *stopped,
         *leaders,
         *states,
@@ -88,7 +88,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
 def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:
     found = delivered.wrong | {"lost for a course client": course.lost}
     return [
-        f"{len(findings)} {_posts(len(findings))} {what}, the first is {findings[0].text}: {findings[0].sentence}"
+        f"{len(findings)} {_posts(len(findings))} {what}, the first is {findings[0]}"
         for what, findings in found.items()
         if findings
     ]

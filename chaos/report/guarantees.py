@@ -55,7 +55,7 @@ def checks(run: Run) -> list[Check]:
             "follows are linearizable, and timelines hold just what they entitle to",
             "follows are linearizable, and timelines match them",
             ", ".join(mixed) if all(mixed) else "",
-            "; ".join(finding.sentence for finding in verdict.follows[:_MAX_SHOWN]),
+            "\n".join(map(str, verdict.follows[:_MAX_SHOWN])),
             "a changed follow, a list of follows, and an open timeline of that user",
         ),
         Check(
@@ -90,7 +90,7 @@ def checks(run: Run) -> list[Check]:
 
 
 def _first_of(findings: Sequence[Finding], what: str) -> str:
-    return f"{len(findings)} {what}, the first is {findings[0].text}: {findings[0].sentence}"
+    return f"{len(findings)} {what}, the first is {findings[0]}"
 
 
 def _stopped_follower_needs(run: Run) -> str:

@@ -18,14 +18,15 @@ class Observer:
         self._hosts: dict[int, str] = {}  # by node
         self._processes: dict[tuple[Target, str], ProcessIdentity] = {}  # the last that answered, by role and host
         self.silent: list[tuple[Target, str]] = []  # those that the last status lacks
+        self.targets: Container[str] = ()  # the hosts whose masters have got a fault, until they have recovered
         self.slow_hosts: set[str] = set()  # their masters have stepped aside without a fault of their own
 
-    def see(self, cluster: ClusterView, targets: Container[str] = ()) -> ClusterView:
-        """Record what is new in this status, and return it. `targets`: the hosts whose masters have a fault."""
+    def see(self, cluster: ClusterView) -> ClusterView:
+        """Record what is new in this status, and return it."""
         self._record_leaders(cluster)
         self._record_ends(cluster)
         for host in cluster.aside:
-            if host not in targets and host not in self.slow_hosts:
+            if host not in self.targets and host not in self.slow_hosts:
                 self.slow_hosts.add(host)
                 self._recorder.write("aside", host=host)
         self.silent = [place for place in self._processes if not cluster.process(*place).pid]

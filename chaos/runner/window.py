@@ -17,7 +17,7 @@ from chaos.faults.signals import sham
 from chaos.hosts.clock import HostClock, read_clock
 from chaos.hosts.remotes import RemoteError, Remotes
 from chaos.hosts.status import ClusterView, look
-from chaos.records.kinds import Target, kind_name
+from chaos.records.kinds import kind_name
 from chaos.records.plan import Plan, Step
 from chaos.records.record import FaultRecord, RunRecorder
 from chaos.runner.activity import Activity
@@ -124,6 +124,7 @@ class FaultWindow:
             asked_ns = time.monotonic_ns()
             others = " ".join(victim.together_with)
             self._attempt = replace(self._attempt, host=victim.host, others=others, tried_ns=asked_ns)
+            self.observer.targets = self._attempt.hosts if fault.target.is_master else ()
             self.recorder.fault(replace(self._attempt, problem="the run ended during the injection"))
             record = self._inject_and_undo(fault, victim, clock, control)
             self.traffic.set_probe_quick(not record.is_instant)
@@ -158,6 +159,7 @@ class FaultWindow:
             cluster = retry(recovered, self.recover_seconds, clock=self.baseline.clock)
         except NotYet as e:
             return replace(record, problem=str(e))
+        self.observer.targets = ()
         return replace(
             record, recovered_ns=time.monotonic_ns(), after=fault.after(cluster, victim), waited_for=waited_for
         )
@@ -229,17 +231,12 @@ class FaultWindow:
 
     def _look(self) -> ClusterView:
         self.watch.check()
-        return self.observer.see(look(self.remotes.inventory), self._targeted_masters)
-
-    @property
-    def _targeted_masters(self) -> tuple[str, ...]:
-        """The hosts whose masters have got the fault of this window."""
-        return self._attempt.hosts if self._attempt.tried_ns and Target(self.step.target).is_master else ()
+        return self.observer.see(look(self.remotes.inventory))
 
     def _still_aside(self, cluster: ClusterView) -> str:
         """Name a target that does not serve again. One that has stepped aside before, without a fault, need not."""
-        hosts = set(self._targeted_masters).intersection(cluster.aside) - self.observer.slow_hosts
-        return "; ".join(f"the master {m.name} stays aside: {m.problem}" for m in cluster.masters if m.name in hosts)
+        aside = (m for m in cluster.masters if m.aside and m.name not in self.observer.slow_hosts)
+        return "; ".join(f"the master {m.name} stays aside: {m.problem}" for m in aside)
 
     def _line(self, fault: FaultRecord) -> str:
         where = f"window {self.number} of {len(self.plan.steps)}: {fault.label}"
