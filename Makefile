@@ -25,8 +25,8 @@ export HOME := $(CURDIR)/build/home
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all play web demo demo-three test test-long test-local test-quick sim fuzz setup setup-chaos setup-lab \
-  setup-test lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench \
+.PHONY: help help-all play web demo demo-three test test-long test-local test-quick sim fuzz mutants setup setup-chaos \
+  setup-lab setup-test lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench \
   bench-loopback bench-crowd bench-scale bench-slow bench-peers setup-peers test-old-hosts animation lint format clean
 
 ##@ Try it
@@ -122,6 +122,10 @@ sim:  ## simulate consensus with seeded faults in virtual time (SEEDS=0..2000)
 fuzz: export FUZZ ?= 60
 fuzz: setup-test  ## send random input to every method of every port (FUZZ=60 times as much as .ci/run)
 	$(VENV)/pytest -q --timeout=0 tests/integration/test_fuzz.py
+
+mutants:  ## plant small bugs in chaos/checks/, and list those that its quick tests miss (FILES=delivery.py)
+	@scripts/setup mutants
+	$(VENV)/python scripts/mutate_checks $(FILES)
 
 ##@ Measure
 
