@@ -34,7 +34,7 @@ class Delivered:
     duplicated: tuple[Finding, ...]
     disordered: tuple[Finding, ...]
     invented: tuple[Finding, ...]  # received, although refused or never written
-    unstored: frozenset[str] = frozenset()  # texts of unknown writes that no full read of a master has
+    unstored: frozenset[str]  # texts of unknown writes that no full read of a master has
 
     @property
     def wrong(self) -> dict[str, tuple[Finding, ...]]:
@@ -67,6 +67,7 @@ class _Author:
         self.open: dict[int, tuple[Write, Write | None]] = {}  # by number; with the last acknowledged write before it
         self.newest: dict[int, Write] = {}  # by stream: the stored write with the highest number
         self._last: Write | None = None  # that was read
+        self._unrecorded: set[int] = set()  # numbers of the posts after the end of an incomplete history
 
     def has_written(self, text: str, number: int) -> bool:
         """Check a text, and open all writes up to it."""
@@ -77,9 +78,12 @@ class _Author:
             return self.open[number][0].text == text
         if self._last and number <= self._last.number:
             return number > 0 and _prefix(text) == _prefix(self._last.text)
-        if not self.history.ended:  # such a history lacks its last writes, and their streams
+        if self.history.ended:
+            return False
+        if number not in self._unrecorded:  # such a history lacks its last writes, and their streams
+            self._unrecorded.add(number)
             self.open[number] = (Write(text, number, 0, stream=-number), None)
-        return not self.history.ended
+        return True
 
     def _writes(self) -> Iterator[tuple[Write, Write | None]]:
         earlier = None

@@ -53,8 +53,8 @@ class StoredPost:
     position: int
     author: str
     write: Write
+    is_expired: bool  # a retention limit has deleted it, so any timeline may lack it
     is_delivered: bool = False  # to a live client of the library
-    is_expired: bool = False  # a retention limit has deleted it, so any timeline may lack it
 
 
 class Timeline:
