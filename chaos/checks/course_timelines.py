@@ -39,7 +39,6 @@ class _CourseCursor(Timeline):
         self._last = client.last
         self._is_begun = False
         self._texts: dict[int, str] = {}  # of the missing posts, by number; a stored text can have a line end
-        self._is_short = max(timeline.received, default=0) < client.last
         self._newest_sent_ns = 0  # of the posts that it has received
 
     @property
@@ -54,7 +53,7 @@ class _CourseCursor(Timeline):
         if self._timeline.ended_ns:
             since_ns = self._excused_since_ns()
             return since_ns == NEVER or 0 < post.write.invoked_ns < since_ns  # 0: its author's history lacks it
-        return self._is_short and post.write.number <= self._last
+        return post.write.number <= self._last
 
     def describe(self, post: StoredPost, is_received: bool) -> str:
         sentence = super().describe(post, is_received)
@@ -85,9 +84,10 @@ class _CourseCursor(Timeline):
         return is_open
 
     def reject_head(self, kind: Wrong, what: str) -> None:
-        if self.head and self.number:
+        assert self.head
+        if self.number:
             self.reject(kind, self._texts.get(self.number, self.head.text), what)
-        elif self.head:
+        else:
             self.reject(Wrong.INVENTED, self.head.text, "with a wrong text or author, as its history shows")
 
     def _compare(self, post: StoredPost) -> None:
