@@ -33,9 +33,9 @@ def calls_about(mixer: MixerHistory, author: str) -> Iterator[Call]:
 
 
 def _as_call(change: Change) -> Call:
-    word = "follow" if change.follows else "unfollow"
     if change.result is Result.UNKNOWN:
-        return Call(f"a {word} without an answer", change.invoked_ns, 0, None, change.follows)
+        return Call("a change without an answer", change.invoked_ns, 0, None, change.follows)
+    word = "follow" if change.follows else "unfollow"
     name = f"a {word} was answered with {'done' if change.changed else 'unchanged'!r}"
     return Call(name, change.invoked_ns, change.answered_ns, change.follows != change.changed, change.follows)
 

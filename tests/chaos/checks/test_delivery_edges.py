@@ -5,8 +5,10 @@ from dataclasses import replace
 import pytest
 
 from chaos.checks.delivery import Merge, check_delivery
+from chaos.checks.posts import check_posts
 from chaos.checks.timelines import Findings, Timeline, Wrong
-from chaos.records.history import Delivery, ReceiverHistory, Write, WriterHistory
+from chaos.records.history import RECEIPT, CrowdHistory, Delivery, Histories, ReceiverHistory, Write, WriterHistory
+from chaos.records.record import RunRecord
 from chaos.records.streams import Stream
 from tests.chaos.checks.short_runs import assert_findings, assert_wrong, reader, text, writer
 
@@ -161,3 +163,10 @@ def test_writes_are_read_only_as_far_as_the_timelines_have_come() -> None:
     timeline = Timeline(reader("a1@10 a2@20 a3@30"), {"a"}, found)
     next(Merge([replace(author, writes=Stream(lambda: unread))], [timeline], found).posts())
     assert [write.number for write in unread] == [2, 3]
+
+
+def test_a_client_of_the_crowd_must_receive_the_posts_of_its_author_and_no_others() -> None:
+    receipts = [RECEIPT.pack(0, 0, 1) + RECEIPT.pack(0, 1, 1)]
+    crowd = CrowdHistory("crowd-1", 1, 0, 0, reader("b1@10 a1@20").deliveries, receipts, 2, ended=True)
+    seen = Histories((writer("a1@20"),), crowd=(crowd,), crowd_authors=(writer("b1@10 b2@30"),))
+    assert_wrong(check_posts(RunRecord(), seen).delivered, "lost b2 crowd-1; invented a1 crowd-1")

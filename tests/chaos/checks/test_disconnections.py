@@ -6,7 +6,9 @@ from dataclasses import replace
 import pytest
 
 from chaos.checks.course_posts import check_course
+from chaos.checks.disconnections import deliveries_excused_since_ns
 from chaos.checks.posts import check_posts
+from chaos.measures.downtime import NEVER
 from chaos.records.history import (
     CourseHistory,
     CourseTimeline,
@@ -28,6 +30,7 @@ READ = ReceiverHistory("reread-h1", [Delivery(0, n, "w", f"r/w/{n}") for n in SE
 KILL = FaultRecord(2, "kill", "router", "h1", asked_ns=50 * S, done_ns=50 * S, recovered_ns=53 * S)
 LOSS = replace(KILL, kind="loss", target="available", healed_ns=52 * S)  # clients notice it by second 54
 EARLIER = FaultRecord(1, "kill", "available", "h2", asked_ns=40 * S, recovered_ns=48 * S)
+LATER = replace(EARLIER, window=3, asked_ns=80 * S, recovered_ns=88 * S)
 
 
 def run(*faults: FaultRecord) -> RunRecord:
@@ -54,6 +57,7 @@ def lost_deliveries(record: RunRecord, received: Sequence[int], ended: int = 51,
     ("faults", "first_in_flight"),
     [
         pytest.param((KILL,), 45, id="five seconds"),
+        pytest.param((KILL, LATER), 45, id="before another fault"),
         pytest.param((replace(KILL, pace=0.5),), 40, id="longer on a slow machine"),
         pytest.param((EARLIER, KILL), 37, id="without the time of another fault"),
         pytest.param((replace(EARLIER, recovered_ns=45 * S), KILL), 45, id="after another fault"),
@@ -99,3 +103,38 @@ def test_a_stopped_client_may_lack_older_posts_unless_it_outlasted_the_fault(new
     stopped = StoppedFollowerHistory("stopped-1", "w", ROUTER, 1, 199, tuple(range(1, newest + 1)), 190 * S, True)
     found = check_posts(run(LOSS), Histories((AUTHOR,), (READ,), stopped_followers=(stopped,)))
     assert (found.of_stopped_followers == ()) == is_excused
+
+
+@pytest.mark.parametrize(
+    ("fault", "opened_ns", "received", "ended_ns", "is_excused"),
+    [
+        pytest.param(KILL, 50 * S, [1], 60 * S, True, id="opened before the kill"),
+        pytest.param(KILL, 50 * S + 1, [1], 60 * S, False, id="opened after the kill, and worked"),
+        pytest.param(KILL, 51 * S, [1], 53 * S, True, id="ended during the recovery"),
+        pytest.param(KILL, 51 * S, [1], 53 * S + 1, False, id="ended after the recovery"),
+        pytest.param(KILL, 53 * S, [], 60 * S, True, id="opened during the recovery, and never worked"),
+        pytest.param(KILL, 53 * S + 1, [], 60 * S, False, id="opened after the recovery"),
+        pytest.param(replace(KILL, recovered_ns=0), 60 * S, [1], 190 * S, True, id="no recovery"),
+    ],
+)
+def test_a_fault_excuses_only_the_timelines_that_have_met_it(
+    fault: FaultRecord, opened_ns: int, received: Sequence[int], ended_ns: int, is_excused: bool
+) -> None:
+    timeline = CourseTimeline(ROUTER, (), ended_ns, opened_ns, received)
+    assert deliveries_excused_since_ns(run(fault), timeline, S, was_stopped=False) == (0 if is_excused else NEVER)
+
+
+@pytest.mark.parametrize(
+    "record",
+    [
+        replace(run(), finished=False),
+        replace(run(), problems=("interrupted",)),
+        run(EARLIER, replace(KILL, asked_ns=0)),
+    ],
+)
+def test_a_record_that_may_lack_a_fault_excuses_all_deliveries(record: RunRecord) -> None:
+    assert deliveries_excused_since_ns(record, CourseTimeline(ROUTER, (), S), 0, was_stopped=False) == 0
+
+
+def test_a_fault_that_was_not_injected_excuses_no_typed_post() -> None:
+    assert lost_typed(run(replace(KILL, asked_ns=0)), last_stored=49) == ["r/c/50"]

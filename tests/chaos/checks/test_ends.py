@@ -10,6 +10,7 @@ from chaos.faults import FAULTS
 from chaos.records.journal import JournalEntry
 from chaos.records.kinds import kind_of
 from chaos.records.record import FaultRecord, ProcessEnd, RunRecord
+from tests.chaos.checks.short_runs import assert_sentences
 from tests.chaos.factories import MS, PLAN, RECORD, SEEN
 from tinysns.domain.events import Ended
 
@@ -110,3 +111,21 @@ def test_the_lines_include_those_of_a_successor_that_never_answered() -> None:
 def test_the_router_of_a_playground_has_the_lines_without_a_pid() -> None:
     journal = JournalEntry(1, "h1", "router: ending at once"), JournalEntry(2, "h1", "master: serving", pid=9)
     assert last_lines(replace(END, noun="router"), *journal) == ("router: ending at once",)
+
+
+def test_each_crash_is_reported_with_its_lines() -> None:
+    ends = (replace(END, noticed_ns=1), replace(END, times=2))
+    found = crashes(RunRecord(faults=(FAULT,), ends=ends, journal=[JournalEntry(1, "h1", "broken", pid=41)]))
+    assert_sentences([crash.sentence for crash in found], "41 ended", "41 kill leader")
+    assert [crash.last_lines for crash in found] == [("broken",), ("broken",)]
+
+
+def test_only_reports_about_masters_name_a_successor() -> None:
+    other = JournalEntry(3, "h1", "43 has ended", Ended(kind="slave", pid=43), pid=7)
+    journal = reported(END.noticed_ns, 42), other, JournalEntry(4, "h1", "slave: serving", pid=7)
+    assert last_lines(replace(END, times=2), *journal) == ("42 has ended",)
+
+
+def test_a_crash_has_at_most_eight_lines() -> None:
+    journal = (JournalEntry(n, "h1", str(n)) for n in range(10))
+    assert last_lines(END, *journal) == tuple("23456789")

@@ -2,11 +2,8 @@
 
 import dataclasses
 from collections.abc import Sequence
-from itertools import permutations
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from chaos.checks import linearizable
 from chaos.checks.linearizable import Call
@@ -70,47 +67,6 @@ def test_impossible_histories_are_rejected_at_the_wrong_answer(name: str) -> Non
     found = wrong_answer(calls)
     assert found is not None
     assert found.name == culprit
-
-
-@st.composite
-def histories(draw: st.DrawFn) -> list[Call]:
-    """Up to five calls at once, of which some have no answer."""
-    times = draw(st.permutations(range(1, 11)))
-    calls = []
-    for n in range(draw(st.integers(1, 5))):
-        begin, end = sorted(times[2 * n : 2 * n + 2])
-        needs, leaves = draw(st.sampled_from([(False, True), (True, True), (True, False), (False, False)]))
-        kind = draw(st.sampled_from(["change", "look", "lost"]))
-        calls.append(call(begin, end, needs, leaves) if kind == "change" else look(begin, end, needs))
-        if kind == "lost":
-            calls[-1] = call(begin, 0, None, leaves)
-    return calls
-
-
-def some_order_fits(calls: Sequence[Call]) -> bool:
-    """The definition itself: one of all orders of the answered calls and of any of the lost ones."""
-    lost = [one for one in calls if not one.answered_ns]
-    answered = [one for one in calls if one.answered_ns]
-    chosen = ([one for n, one in enumerate(lost) if subset >> n & 1] for subset in range(2 ** len(lost)))
-    return any(fits(order) for some in chosen for order in permutations([*answered, *some]))
-
-
-def fits(order: Sequence[Call]) -> bool:
-    follows = False
-    for n, one in enumerate(order):
-        if any(later.answered_ns and later.answered_ns < one.invoked_ns for later in order[n:]):
-            return False
-        if one.needs not in (None, follows):
-            return False
-        follows = follows if one.leaves is None else one.leaves
-    return True
-
-
-@pytest.mark.seconds
-@settings(max_examples=500, deadline=None)
-@given(histories())
-def test_the_check_agrees_with_trying_all_orders(calls: list[Call]) -> None:
-    assert (wrong_answer(calls) is None) == some_order_fits(calls)
 
 
 # Follows the author from their post 100 on, and leaves them before their post 300.

@@ -21,7 +21,7 @@ from chaos.records.history import (
 )
 from chaos.records.plan import Plan
 from chaos.records.record import Leader, RunRecord, StateDigest, WindowRecord
-from tests.chaos.factories import MS, PLAN, RECEIVERS, RECORD, RUN, SEEN, WRITERS, S, with_deliveries
+from tests.chaos.factories import MS, PLAN, RECEIVERS, RECORD, RUN, SEEN, WRITERS, S, spoil_writer, with_deliveries
 
 DOOR = "10.0.0.1:3010"
 TYPED = tuple(text_of(RUN, "c", n) for n in range(1, 6))
@@ -35,6 +35,7 @@ def test_a_good_run_passes_without_a_reason() -> None:
     verdict = check_run(PLAN, RECORD, SEEN)
     assert (verdict.word, verdict.reasons) == (Word.PASS, ())
     assert [checked.fault.target for checked in verdict.faults] == ["available", "slave"]
+    assert verdict.between_faults
 
 
 def test_a_lost_post_fails() -> None:
@@ -93,6 +94,10 @@ def test_a_window_with_hardly_a_post_gives_no_verdict() -> None:
 def test_fewer_posts_are_expected_during_an_outage_or_on_a_slow_machine() -> None:
     down = only(lambda write: not 300 * MS < write.answered_ns <= 900 * MS)
     assert check_run(PLAN, RECORD, down).word is Word.PASS
+    few = only(lambda write: write.number in (60, 61) or write.number >= 199)  # six posts in the first window
+    waiting = tuple(spoil_writer(writer, 61, answered_ns=890 * MS) for writer in few.writers)
+    words = [check_run(PLAN, RECORD, Histories(writers, few.receivers)).word for writers in (few.writers, waiting)]
+    assert words == [Word.NO_VERDICT, Word.PASS]
     slow = only(lambda write: write.number % 100 == 0)
     assert (
         check_run(
