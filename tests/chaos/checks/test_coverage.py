@@ -132,3 +132,7 @@ def test_a_window_needs_ten_posts_for_each_second_without_downtime(
 
     assert about_posts(least) == []
     assert_sentences(about_posts(least - 1), f"1 {least - 1} {least}")
+
+
+def test_a_long_window_that_is_mostly_downtime_needs_only_the_posts_of_the_rest() -> None:
+    assert gaps(record=replace(RECORD, windows=(WindowRecord(1, 0, 200 * S),)), posts=10, wait_ms=199_000) == []
