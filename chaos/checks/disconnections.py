@@ -46,7 +46,7 @@ def _faults_of_router(record: RunRecord, timeline: CourseTimeline) -> Iterator[F
     host = record.doors.get(timeline.router, "")
     owner = Target.ROUTER if timeline.router == next(iter(record.doors), "") else Target.SLAVE
     for fault in record.faults:
-        if 0 < fault.asked_ns <= timeline.ended_ns and fault.reaches(kind_of(fault.kind).disconnects, host, owner):
+        if 0 < fault.began_ns <= timeline.ended_ns and fault.reaches(kind_of(fault.kind).disconnects, host, owner):
             yield fault
 
 
@@ -54,7 +54,7 @@ def _in_flight_since_ns(record: RunRecord, faults: Iterable[FaultRecord]) -> int
     """Return since when posts may have been in flight at the first of these faults; NEVER without one."""
     if (first := next(iter(faults), None)) is None:
         return NEVER
-    until_ns, left_ns = first.asked_ns, round(IN_FLIGHT_SECONDS * 1e9 / first.pace)
+    until_ns, left_ns = first.began_ns, round(IN_FLIGHT_SECONDS * 1e9 / first.pace)
     for earlier in reversed([fault for fault in record.faults if fault.window < first.window]):
         healthy_ns = max(0, until_ns - _noticed_by_ns(earlier))
         if healthy_ns >= left_ns:

@@ -2,18 +2,19 @@
 
 A fault explains an end if the process is within its reach, and has not ended more often than the fault allows. The
 runner must also have noticed the end before the cluster had recovered, because at that moment all processes answered.
+
+A successor can end before it answers the runner. The reports of its supervisor in the journal count such ends.
 """
 
-from collections import Counter, deque
+from collections import Counter, defaultdict, deque
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from chaos.records.journal import JournalEntry
+from chaos.records.journal import LAST_LINES, JournalEntry
 from chaos.records.kinds import kind_of
 from chaos.records.record import FaultRecord, ProcessEnd, RunRecord
 from chaos.records.streams import Stream
 from tinysns.domain.events import Ended
-
-LAST_LINES = 8
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,22 +28,37 @@ class Crash:
 def crashes(record: RunRecord) -> tuple[Crash, ...]:
     """Return the crashes of a run, in order of time."""
     found, counts = [], Counter[tuple[int, str, str]]()  # the ends of each process during each fault
-    for end in record.ends:
-        cause = next((fault for fault in reversed(record.faults) if _may_cause(fault, end)), None)
-        if cause is None:
-            found.append(Crash(_without_fault(record, end), _last_lines(record, end)))
+    for end, reports in _with_reports(record):
+        if (cause := _cause(record, end)) is None:
+            found.append(Crash(_without_fault(record, end), _last_lines(record, end, reports)))
             continue
-        counts[cause.window, end.noun, end.host] += end.times
+        counts[cause.window, end.noun, end.host] += max(end.times, len(reports))
         times, allowed = counts[cause.window, end.noun, end.host], kind_of(cause.kind).max_ends
         if times > allowed:
             sentence = f"{_name(end)} and its successors ended {times} times in window {cause.window}"
-            found.append(Crash(f"{sentence}, but {cause.label} explains only {allowed}", _last_lines(record, end)))
+            sentence += f", but {cause.label} explains only {allowed}"
+            found.append(Crash(sentence, _last_lines(record, end, reports)))
     return tuple(found)
 
 
-def _may_cause(fault: FaultRecord, end: ProcessEnd) -> bool:
-    is_during = 0 < (fault.asked_ns or fault.tried_ns) <= end.noticed_ns <= (fault.recovered_ns or end.noticed_ns)
-    return is_during and fault.reaches(kind_of(fault.kind).ends, end.host, end.noun)
+def _with_reports(record: RunRecord) -> Iterator[tuple[ProcessEnd, list[JournalEntry]]]:
+    """Yield each end with the reports of ends at its place, since the runner had noticed the previous one."""
+    reports = defaultdict[tuple[str, str], list[JournalEntry]](list)
+    for entry in record.journal:
+        if isinstance(entry.event, Ended) and entry.is_exact:
+            reports[entry.event.kind, entry.host].append(entry)
+    for end in record.ends:
+        left = reports[end.noun, end.host]
+        reports[end.noun, end.host] = [entry for entry in left if entry.at_ns > end.noticed_ns]
+        yield end, [entry for entry in left if entry.at_ns <= end.noticed_ns]
+
+
+def _cause(record: RunRecord, end: ProcessEnd) -> FaultRecord | None:
+    """Return the fault that may have caused an end. Only the last one can, because each begins in a healthy cluster."""
+    fault = next((one for one in reversed(record.faults) if 0 < one.began_ns <= end.noticed_ns), None)
+    if fault is None or 0 < fault.recovered_ns < end.noticed_ns:
+        return None
+    return fault if fault.reaches(kind_of(fault.kind).ends, end.host, end.noun) else None
 
 
 def _name(end: ProcessEnd) -> str:
@@ -55,15 +71,11 @@ def _without_fault(record: RunRecord, end: ProcessEnd) -> str:
     return f"{_name(end)} {how}, and no fault explains that; the runner noticed it at {seconds:.1f} s"
 
 
-def _last_lines(record: RunRecord, end: ProcessEnd) -> tuple[str, ...]:
-    """Return the last lines of the process, and of successors that its slave has reported as ended."""
+def _last_lines(record: RunRecord, end: ProcessEnd, reports: Sequence[JournalEntry]) -> tuple[str, ...]:
+    """Return the last lines of the process and of its successors that have ended, with the reports of these ends."""
     entries = Stream(lambda: (entry for entry in record.journal if entry.host == end.host))
-    reported = [_ended_pid(entry) for entry in entries if _ended_pid(entry) and entry.at_ns <= end.noticed_ns]
-    pids = {end.pid, *reported[len(reported) - end.times + 1 :]}
-    own = deque((entry for entry in entries if entry.pid in pids or _ended_pid(entry) in pids), LAST_LINES)
-    return tuple(entry.text for entry in own or deque((entry for entry in entries if not entry.pid), LAST_LINES))
-
-
-def _ended_pid(entry: JournalEntry) -> int:
-    """Return the pid of the master whose end this line reports; else 0."""
-    return entry.event.pid if isinstance(entry.event, Ended) and entry.event.kind == "master" else 0
+    pids = {end.pid, *(report.event.pid for report in reports if isinstance(report.event, Ended))} - {0}
+    own = deque((entry for entry in entries if entry.pid in pids or entry in reports), LAST_LINES)
+    if not own and end.noun == "router":  # in a playground, its lines get a pid only from a report
+        own.extend(entry for entry in entries if not entry.pid)
+    return tuple(entry.text for entry in own)

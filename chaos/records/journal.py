@@ -9,6 +9,8 @@ from chaos.records.lines import EventFile
 from chaos.records.streams import Stream
 from tinysns.domain import events
 
+LAST_LINES = 8  # of a process that has crashed, in the report
+
 
 @dataclass(frozen=True, slots=True)
 class JournalEntry:
@@ -19,6 +21,7 @@ class JournalEntry:
     text: str
     event: events.Event | None = None
     pid: int = 0  # of the process that wrote it; 0: unknown
+    is_exact: bool = True  # False: the host has booted since, so its clock may have changed
 
 
 def read_journal(folder: Path) -> Collection[JournalEntry]:
@@ -26,6 +29,7 @@ def read_journal(folder: Path) -> Collection[JournalEntry]:
     files = {path.stem: EventFile(path) for path in sorted(folder.glob("events/*.jsonl"))}
 
     def entries(host: str) -> Iterator[JournalEntry]:
-        return (JournalEntry(line.at_ns, host, *events.read(line.text), line.pid) for line in files[host].read("said"))
+        for line in files[host].read("said"):
+            yield JournalEntry(line.at_ns, host, *events.read(line.text), line.pid, line.exact)
 
     return Stream(lambda: heapq.merge(*map(entries, files), key=lambda entry: entry.at_ns))

@@ -33,6 +33,7 @@ class HistoryLine(msgspec.Struct):
     due_ns: int = msgspec.field(name="due", default=0)
     router: str = msgspec.field(name="door", default="")
     pid: int = 0
+    exact: bool = True  # the time of a line of the journal
     master: str = ""
     run: str = ""
     user: str = ""

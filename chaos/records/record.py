@@ -46,6 +46,11 @@ class FaultRecord:
     time_of_day: str = ""  # of `at_ns` by the host's clock and zone, in ISO 8601; empty: not recorded
 
     @property
+    def began_ns(self) -> int:
+        """From when on it can have had an effect, even if it was not injected; 0: it had none."""
+        return self.asked_ns or self.tried_ns
+
+    @property
     def at_ns(self) -> int:
         """The instant of the fault, as far as it is known."""
         return self.signal_ns or self.asked_ns
@@ -99,7 +104,7 @@ class ProcessEnd:
     host: str
     pid: int
     noticed_ns: int  # when its successor first answered, or when the runner stopped waiting for one
-    times: int = 1  # more if successors have ended as well, which only the incarnation of a master shows
+    times: int = 1  # more if the incarnation of a master shows that successors have ended as well
     is_replaced: bool = True
 
 

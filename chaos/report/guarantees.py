@@ -1,13 +1,13 @@
 """Lists the guarantees that a run checks, with how much data each check had."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from chaos.checks.timelines import Finding
 from chaos.records.load import STOPPED_SECONDS
 from chaos.report.contents import Run
 
-_MAX_SHOWN = 3  # findings of one check
+_NO_LINES = "(the journals of this run have no line of it)"
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +31,7 @@ def checks(run: Run) -> list[Check]:
     mixed = _count(changes, "change"), _count(listings, "list"), _count(live_posts, "live post")
     terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
     recovered = sum(bool(checked.fault.recovered_ns) for checked in verdict.faults)
-    crashes = ("\n  ".join((crash.sentence, *crash.last_lines)) for crash in verdict.crashes[:_MAX_SHOWN])
+    crashes = ("\n  ".join((crash.sentence, *(crash.last_lines or [_NO_LINES]))) for crash in verdict.crashes)
     with_router = f"; a failing router dropped {course.lost_with_router}" if course.lost_with_router else ""
     receivers = len(seen.receivers) + seen.crowd_size + sum(bool(client.reads) for client in seen.courses)
     in_flight = sum(bool(checked.in_flight) for checked in verdict.faults)
@@ -55,8 +55,8 @@ def checks(run: Run) -> list[Check]:
             "follows are linearizable, and timelines hold just what they entitle to",
             "follows are linearizable, and timelines match them",
             ", ".join(mixed) if all(mixed) else "",
-            "\n".join(map(str, verdict.follows[:_MAX_SHOWN])),
-            "a changed follow, a list of follows, and an open timeline of that user",
+            _first_few(map(str, verdict.follows), 3),
+            "a changed follow, a list of follows, and an open timeline, which runs before 0.6.0 lack",
         ),
         Check(
             "no term has two leaders",
@@ -76,8 +76,8 @@ def checks(run: Run) -> list[Check]:
             "what is hit comes back, and takes nothing along",
             "every target recovers, and no other process fails",
             f"{_count(recovered, 'fault')}, {record.watched} processes" if recovered and record.watched else "",
-            "\n".join((*verdict.not_recovered, *crashes)),
-            "a fault that was injected, and a record of all processes until the end",
+            _first_few((*verdict.not_recovered, *crashes), 10),
+            "an injected fault, and a record of all processes until the end, which runs before 0.6.0 lack",
         ),
         Check(
             "stopped reader",
@@ -87,6 +87,11 @@ def checks(run: Run) -> list[Check]:
             _stopped_follower_needs(run),
         ),
     ]
+
+
+def _first_few(findings: Iterable[str], count: int) -> str:
+    found = list(findings)
+    return "\n".join([*found[:count], *([f"and {len(found) - count:,} more"] if found[count:] else [])])
 
 
 def _first_of(findings: Sequence[Finding], what: str) -> str:

@@ -32,7 +32,7 @@ def finish(
         if not (problem := traffic.reread(host.name, host.master)):
             recorder.write("reread", host=host.name)
         elif is_aside(host.name):  # it has stepped aside during the read, and rightly refuses clients
-            traffic.history(f"reread-{host.name}").unlink()
+            traffic.history(f"reread-{host.name}").unlink(missing_ok=True)
         else:
             problems.append(problem)
     _compare_states(inventory, recorder, observer.slow_hosts)

@@ -1,14 +1,15 @@
 """Fetches the journals of the hosts after a run, into one file for each host.
 
-They explain a verdict, but never decide it. All times are in the runner's clock. Faults change the wall clock of a
-host. So a cursor selects the lines, and the host's monotonic clock dates them.
+They explain a verdict, and show the processes that have ended before they answered the runner. All times are in the
+runner's clock. Faults change the wall clock of a host. So a cursor selects the lines, and the host's monotonic clock
+dates them.
 """
 
 import contextlib
 import json
-import os
 import re
 import shlex
+from collections import deque
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import NamedTuple
@@ -16,10 +17,13 @@ from typing import NamedTuple
 from chaos.hosts.clock import read_clock
 from chaos.hosts.inventory import InventoryHost
 from chaos.hosts.remotes import Remote, RemoteError, Remotes
+from chaos.records.journal import LAST_LINES
+from chaos.records.kinds import Target
 from tinysns.domain import events
 from tinysns.runtime import recent_log
 
-_READ = "journalctl --unit='tinysns-*' --output=json --output-fields=MESSAGE,_PID --all --no-pager --quiet"
+_FIELDS = "MESSAGE,_PID,UNIT,COMMAND,EXIT_CODE,EXIT_STATUS"  # systemd sets the last four when a process ends
+_READ = f"journalctl --unit='tinysns-*' --output=json --output-fields={_FIELDS} --all --no-pager --quiet"
 _READ_SECONDS = 60.0
 # Prints the id of this boot, and how many ns the wall clock is ahead of the monotonic one.
 _BOOT = """\
@@ -35,16 +39,14 @@ class _Line(NamedTuple):
     at_ns: int  # of the host's wall clock
     text: str
     pid: int
+    is_exact: bool = True  # False: from an earlier boot, so only the wall clock dates it
 
 
 def read_cursors(remotes: Remotes) -> dict[str, str]:
-    """Return the cursor of the service's last line, for each host that has one. In a playground, that of the router."""
+    """Return the cursor of the service's last line, for each host that has one."""
     cursors = {}
     for host in remotes.inventory.hosts:
-        if host.playground:
-            with contextlib.suppress(OSError):
-                cursors[host.name] = str(_router_log(host).stat().st_size)
-        else:
+        if not host.playground:
             with contextlib.suppress(RemoteError):  # journalctl fails if no unit has a line
                 if last := remotes[host.name].as_root(f"{_READ} --lines=1", seconds=_READ_SECONDS).strip():
                     cursors[host.name] = json.loads(last)["__CURSOR"]
@@ -55,40 +57,50 @@ def fetch_journals(remotes: Remotes, began_ns: int, cursors: Mapping[str, str], 
     """Fetch the lines after the cursors, or a playground's since `began_ns`. Yield a sentence for each failure."""
     (folder / "events").mkdir(exist_ok=True)
     for host in remotes.inventory.hosts:
-        remote, cursor = remotes[host.name], cursors.get(host.name, "")
+        remote = remotes[host.name]
         try:
             clock_ns = read_clock(remote).ahead_ns
             if host.playground:
-                found = [*_read_recent_log(host, began_ns + clock_ns), *_read_router_log(host, cursor)]
+                found = [line for line in _read_playground(host) if line.at_ns >= began_ns + clock_ns]
             else:
-                found = list(_parse(_read_after(remote, cursor)))
+                found = list(_parse(_read_after(remote, cursors.get(host.name, ""))))
         except RemoteError as e:
             yield f"the report has no journal of {host.name}: {e}"
             continue
         found.sort(key=lambda line: line.at_ns)
-        lines = ({"t": line.at_ns - clock_ns, "e": "said", "x": line.text, "pid": line.pid} for line in found)
+        lines = (
+            {"t": at_ns - clock_ns, "e": "said", "x": text, "pid": pid, "exact": is_exact}
+            for at_ns, text, pid, is_exact in found
+        )
         (folder / "events" / f"{host.name}.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
 
 
-def _read_recent_log(host: InventoryHost, since_ns: int) -> Iterator[_Line]:
-    """Yield the lines of the master and the slave on a host of the playground, which has no journal."""
+def _read_playground(host: InventoryHost) -> Iterator[_Line]:
+    """Yield the lines of a host of the playground, which has no journal."""
     for entry in recent_log.read(Path(host.playground, host.name, "run")):
-        at_ns = round((entry.event.at if entry.event and entry.event.at else entry.at) * 1e9)
-        if at_ns >= since_ns:
-            yield _Line(at_ns, f"{entry.kind}: {entry.text}", entry.pid)
+        at = entry.event.at if entry.event and entry.event.at else entry.at
+        yield _Line(round(at * 1e9), f"{entry.kind}: {entry.text}", entry.pid)
+    with contextlib.suppress(OSError):  # the playground may have ended
+        yield from _read_output(Path(host.playground, f"{host.name}.log"), "slave")
+        if "router" in host.groups:
+            yield from _read_output(Path(host.playground, "router.log"), "router")
 
 
-def _router_log(host: InventoryHost) -> Path:
-    return Path(host.playground, "router.log")
+def _read_output(path: Path, kind: str) -> Iterator[_Line]:
+    """Yield the playground's reports of ended processes. A router has no recent log, so yield its last lines as well.
 
-
-def _read_router_log(host: InventoryHost, cursor: str) -> Iterator[_Line]:
-    """Yield the lines of the playground's router. They have no pid and no time, so all get the time of the last one."""
-    if cursor and "router" in host.groups:
-        with contextlib.suppress(OSError), _router_log(host).open("rb") as file:  # the playground may have ended
-            at_ns = os.fstat(file.fileno()).st_mtime_ns
-            file.seek(int(cursor))
-            yield from (_Line(at_ns, _shortened(line.decode(errors="replace")), 0) for line in file)
+    Its lines have no pid and no time. They get those of the next report, or else the time of the last line.
+    """
+    last = deque[str](maxlen=LAST_LINES if kind == "router" else 0)
+    with path.open(errors="replace") as file:
+        for text in map(_shortened, file):
+            _, event = events.read(text)
+            if isinstance(event, events.Ended) and event.kind == kind:
+                yield from (_Line(round(event.at * 1e9), one, event.pid) for one in (*last, text))
+                last.clear()
+            else:
+                last.append(text)
+    yield from (_Line(path.stat().st_mtime_ns, text, 0) for text in last)
 
 
 def _shortened(text: str) -> str:
@@ -108,11 +120,21 @@ def _parse(output: str) -> Iterator[_Line]:
     for fields in map(json.loads, lines):
         message = fields.get("MESSAGE") or ""
         text = message if isinstance(message, str) else bytes(message).decode(errors="replace")
-        entry = _shortened(text)
+        entry = _router_end(fields) or _shortened(text)
         _, event = events.read(entry)
-        if fields["_BOOT_ID"] == boot_id:
+        if is_exact := fields["_BOOT_ID"] == boot_id:
             logged_ns = int(fields["__MONOTONIC_TIMESTAMP"]) * 1000 + int(ahead_ns)
         else:
             logged_ns = int(fields["__REALTIME_TIMESTAMP"]) * 1000
         is_timed = event and abs(event.at - logged_ns / 1e9) < _MAX_LATE_SECONDS
-        yield _Line(round(event.at * 1e9) if event and is_timed else logged_ns, entry, int(fields.get("_PID") or 0))
+        at_ns = round(event.at * 1e9) if event and is_timed else logged_ns
+        yield _Line(at_ns, entry, int(fields.get("_PID") or 0), is_exact)
+
+
+def _router_end(fields: Mapping[str, str]) -> str:
+    """Return systemd's report that a router has ended, as an event; else "". Masters and slaves have their own."""
+    is_router = fields.get("UNIT") == f"{Target.ROUTER.unit}.service" and fields.get("COMMAND") == "ExecStart"
+    if not is_router or "EXIT_CODE" not in fields:
+        return ""
+    status = int(fields["EXIT_STATUS"])
+    return str(events.Ended.of("router", 0, status if fields["EXIT_CODE"] == "exited" else -status))

@@ -1,6 +1,6 @@
 """Records what has changed in each status of the cluster that the runner gets."""
 
-from collections.abc import Container
+from collections.abc import Iterable
 
 from chaos.hosts.status import ClusterView
 from chaos.records.kinds import ProcessIdentity, Target
@@ -18,13 +18,15 @@ class Observer:
         self._hosts: dict[int, str] = {}  # by node
         self._processes: dict[tuple[Target, str], ProcessIdentity] = {}  # the last that answered, by role and host
         self.silent: list[tuple[Target, str]] = []  # those that the last status lacks
-        self.targets: Container[str] = ()  # the hosts whose masters have got a fault, until they have recovered
+        self._aside: list[str] = []  # in the last status
+        self.targets: set[str] = set()  # hosts whose masters served before their fault, until they have recovered
         self.slow_hosts: set[str] = set()  # their masters have stepped aside without a fault of their own
 
     def see(self, cluster: ClusterView) -> ClusterView:
         """Record what is new in this status, and return it."""
         self._record_leaders(cluster)
         self._record_ends(cluster)
+        self._aside = cluster.aside
         for host in cluster.aside:
             if host not in self.targets and host not in self.slow_hosts:
                 self.slow_hosts.add(host)
@@ -32,8 +34,12 @@ class Observer:
         self.silent = [place for place in self._processes if not cluster.process(*place).pid]
         return cluster
 
+    def aim_at(self, hosts: Iterable[str]) -> None:
+        """Name the masters that get a fault. Those that are aside already may stay so."""
+        self.targets = set(hosts).difference(self._aside)
+
     def finish(self) -> None:
-        """Record the processes that are still silent. Wait for them before."""
+        """Record the processes that are still silent. Call this after waiting for them."""
         answering = {host for _, host in self._processes.keys() - self.silent}
         for target, host in self.silent:
             if host in answering:

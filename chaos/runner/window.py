@@ -3,7 +3,7 @@
 From before the sham until a second after the fault, the runner asks no process for its status. That would take CPU time
 from the clients that it measures.
 
-Every wait also watches the processes of the runner (`Trouble`). An injection and an undoing always run to their end.
+Every wait also watches the processes of the runner (`Trouble`). Such trouble interrupts no injection or undoing.
 """
 
 import contextlib
@@ -124,7 +124,7 @@ class FaultWindow:
             asked_ns = time.monotonic_ns()
             others = " ".join(victim.together_with)
             self._attempt = replace(self._attempt, host=victim.host, others=others, tried_ns=asked_ns)
-            self.observer.targets = self._attempt.hosts if fault.target.is_master else ()
+            self.observer.aim_at(self._attempt.hosts if fault.target.is_master else ())
             self.recorder.fault(replace(self._attempt, problem="the run ended during the injection"))
             record = self._inject_and_undo(fault, victim, clock, control)
             self.traffic.set_probe_quick(not record.is_instant)
@@ -159,7 +159,7 @@ class FaultWindow:
             cluster = retry(recovered, self.recover_seconds, clock=self.baseline.clock)
         except NotYet as e:
             return replace(record, problem=str(e))
-        self.observer.targets = ()
+        self.observer.aim_at(())
         return replace(
             record, recovered_ns=time.monotonic_ns(), after=fault.after(cluster, victim), waited_for=waited_for
         )
@@ -234,8 +234,8 @@ class FaultWindow:
         return self.observer.see(look(self.remotes.inventory))
 
     def _still_aside(self, cluster: ClusterView) -> str:
-        """Name a target that does not serve again. One that has stepped aside before, without a fault, need not."""
-        aside = (m for m in cluster.masters if m.aside and m.name not in self.observer.slow_hosts)
+        """Name a target that does not serve again."""
+        aside = (m for m in cluster.masters if m.aside and m.name in self.observer.targets)
         return "; ".join(f"the master {m.name} stays aside: {m.problem}" for m in aside)
 
     def _line(self, fault: FaultRecord) -> str:

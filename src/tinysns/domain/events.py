@@ -7,6 +7,8 @@ returns. Programs call `read` and use the fields, so you can reword any sentence
 The fields are not fields of journald, which loses the unit of a process that has just ended.
 """
 
+from signal import Signals
+
 from msgspec import DecodeError, Struct, json
 
 _FIELDS = ' {"event":'
@@ -72,12 +74,23 @@ class DiskStalled(Event, frozen=True, tag="disk_stalled"):
 class Ended(Event, frozen=True, tag="ended"):
     """A process has ended. Status and signal are unknown if the slave that reports it was not its parent."""
 
-    kind: str  # master or slave
+    kind: str  # master, slave or router
     pid: int = 0  # 0: unknown
     status: int | None = None
     signal: str = ""  # "SIGKILL"
     next_start_seconds: float | None = None  # None: the slave does not start another one
     why: str = ""  # the reason that it gave why it cannot start
+
+    @classmethod
+    def of(cls, kind: str, pid: int, returncode: int, at: float = 0.0) -> "Ended":
+        """Return the end of a child process. A negative `returncode` is a signal, as in the module subprocess."""
+        if returncode >= 0:
+            return cls(kind=kind, pid=pid, status=returncode, at=at)
+        try:
+            name = Signals(-returncode).name
+        except ValueError:  # a real-time signal
+            name = f"signal {-returncode}"
+        return cls(kind=kind, pid=pid, signal=name, at=at)
 
     @property
     def sentence(self) -> str:

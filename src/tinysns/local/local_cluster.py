@@ -27,6 +27,7 @@ from typing import Self
 import grpc
 
 from tinysns.client import Client, Limits
+from tinysns.domain.events import Ended
 from tinysns.local import keeper
 from tinysns.local.cuts import Cuts
 from tinysns.local.local_settings import LocalHost, Table, certificate, relay_routes, settings_files, to_toml
@@ -196,7 +197,10 @@ class LocalCluster:
         run = ("-m", "tinysns.router", "router.toml") if name == "router" else (*self._run_slave, f"{name}/slave.toml")
         *program, settings = run
         host = self.folder / ("h1" if name == "router" else name)
-        with (self.folder / f"{name}.log").open("ab") as log:
+        with (self.folder / f"{name}.log").open("ab", buffering=0) as log:
+            if process is not None:  # as systemd logs it on a real host
+                kind = "router" if name == "router" else "slave"
+                log.write(f"{Ended.of(kind, process.pid, process.returncode, time.time())}\n".encode())
             self._processes[name] = subprocess.Popen(
                 (*self._python, *program, self.folder / settings),
                 stdin=subprocess.DEVNULL,

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import os
-import signal
 import subprocess
 import time
 from collections.abc import Callable, Sequence
@@ -45,10 +44,7 @@ class Child:
     def _how(self) -> Ended:
         if self._process is None:
             return Ended(kind="master", pid=self.pid)
-        status = self._process.wait()  # returns at once, because the process has ended
-        if status < 0:
-            return Ended(kind="master", pid=self.pid, signal=_signal_name(-status))
-        return Ended(kind="master", pid=self.pid, status=status)
+        return Ended.of("master", self.pid, self._process.wait())  # returns at once, because the process has ended
 
 
 def spawn(command: Sequence[str], lock: pidlock.Claim, runtime: Path) -> "subprocess.Popen[bytes]":
@@ -97,10 +93,3 @@ def _status(folder: Path) -> list[str]:
         return (folder / "stat").read_text().rpartition(")")[2].split()
     except (FileNotFoundError, ProcessLookupError):
         return []
-
-
-def _signal_name(number: int) -> str:
-    try:
-        return signal.Signals(number).name
-    except ValueError:  # a real-time signal
-        return f"signal {number}"

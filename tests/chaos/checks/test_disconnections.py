@@ -138,3 +138,8 @@ def test_a_record_that_may_lack_a_fault_excuses_all_deliveries(record: RunRecord
 
 def test_a_fault_that_was_not_injected_excuses_no_typed_post() -> None:
     assert lost_typed(run(replace(KILL, asked_ns=0)), last_stored=49) == ["r/c/50"]
+
+
+def test_an_injection_that_was_interrupted_excuses_the_posts_in_flight() -> None:
+    interrupted = run(replace(KILL, asked_ns=0, recovered_ns=0, tried_ns=KILL.asked_ns))
+    assert lost_typed(interrupted, last_stored=43) == ["r/c/44"]

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from chaos.checks.ends import LAST_LINES, crashes
+from chaos.checks.ends import crashes
 from chaos.checks.verdict import Word, check_run
 from chaos.faults import FAULTS
-from chaos.records.journal import JournalEntry
+from chaos.records.journal import LAST_LINES, JournalEntry
 from chaos.records.kinds import kind_of
 from chaos.records.record import FaultRecord, ProcessEnd, RunRecord
 from tests.chaos.checks.short_runs import assert_sentences
@@ -98,19 +98,22 @@ def reported(at_ns: int, pid: int) -> JournalEntry:
 def test_a_crash_has_the_last_lines_of_its_process_and_the_report_of_its_slave() -> None:
     own = [JournalEntry(n, "h1", f"line {n}", pid=41) for n in range(20)]
     others = JournalEntry(30, "h2", "same pid", pid=41), JournalEntry(31, "h1", "successor", pid=42)
-    found = last_lines(END, reported(0, 40), *own, reported(25, 41), *others, JournalEntry(32, "h1", "no pid"))
+    found = last_lines(END, *own, reported(25, 41), *others, JournalEntry(32, "h1", "no pid"))
     assert found == (*(entry.text for entry in own[1 - LAST_LINES :]), "41 has ended")
 
 
 def test_the_lines_include_those_of_a_successor_that_never_answered() -> None:
-    journal = reported(1, 40), reported(2, 41), JournalEntry(3, "h1", "broken", pid=42), reported(4, 42)
-    found = last_lines(replace(END, times=2), *journal, reported(END.noticed_ns + 1, 43))
+    journal = reported(2, 41), JournalEntry(3, "h1", "broken", pid=42), reported(4, 42)
+    found = last_lines(END, *journal, reported(END.noticed_ns + 1, 43))
     assert found == ("41 has ended", "broken", "42 has ended")
 
 
 def test_the_router_of_a_playground_has_the_lines_without_a_pid() -> None:
     journal = JournalEntry(1, "h1", "router: ending at once"), JournalEntry(2, "h1", "master: serving", pid=9)
-    assert last_lines(replace(END, noun="router"), *journal) == ("router: ending at once",)
+    router = replace(END, noun="router")
+    assert (last_lines(router, *journal), last_lines(END, *journal)) == (("router: ending at once",), ())
+    report = JournalEntry(3, "h1", "has ended", Ended(kind="router"), pid=1)
+    assert last_lines(router, *journal, report) == ("has ended",)
 
 
 def test_each_crash_is_reported_with_its_lines() -> None:
@@ -127,5 +130,31 @@ def test_only_reports_about_masters_name_a_successor() -> None:
 
 
 def test_a_crash_has_at_most_eight_lines() -> None:
-    journal = (JournalEntry(n, "h1", str(n)) for n in range(10))
+    journal = (JournalEntry(n, "h1", str(n), pid=41) for n in range(10))
     assert last_lines(END, *journal) == tuple("23456789")
+
+
+@pytest.mark.parametrize(
+    ("second", "wanted"),
+    [
+        pytest.param(reported(END.noticed_ns, 42), True, id="before the first answer"),
+        pytest.param(reported(END.noticed_ns + 1, 42), False, id="later"),
+        pytest.param(replace(reported(400, 42), host="h2"), False, id="of another host"),
+        pytest.param(replace(reported(400, 42), is_exact=False), False, id="of an earlier boot"),
+    ],
+)
+def test_the_journal_shows_a_successor_that_has_ended_unseen(second: JournalEntry, wanted: bool) -> None:
+    assert bool(crashes(RunRecord(faults=(FAULT,), ends=(END,), journal=[reported(301, 41), second]))) == wanted
+
+
+def test_each_report_counts_once() -> None:
+    faults = FAULT, replace(FAULT, window=2, asked_ns=1300, recovered_ns=1900)
+    ends, journal = (END, replace(END, noticed_ns=1500)), [reported(END.noticed_ns, 41), reported(1301, 42)]
+    assert crashes(RunRecord(faults=faults, ends=ends, journal=journal)) == ()
+
+
+def test_an_injection_that_failed_explains_no_end_after_the_next_fault_has_begun() -> None:
+    failed = replace(FAULT, kind="power", asked_ns=0, tried_ns=100, recovered_ns=0)
+    untried = FaultRecord(2, "kill", "slave")
+    assert not crashes(RunRecord(faults=(failed, untried), ends=(END,)))
+    assert crashes(RunRecord(faults=(failed, replace(untried, host="h2", asked_ns=300)), ends=(END,)))

@@ -282,9 +282,27 @@ def crash_after_election(right: Right, self: Replica, event: object) -> None:
 @bug("master", f"{_REPLICA}.run")
 async def crash_successor(right: Right, self: Replica) -> None:
     """Crash the successor of a killed master while it starts. The next one works."""
-    if is_successor("master"):
-        _crash_once("master")
+    _crash_successor("master")
     await right(self)
+
+
+@bug("master", _START)
+def crash_master_at_start(right: Right, self: Process) -> None:
+    """Crash the successor of a killed master before it has raised its incarnation."""
+    _crash_successor("master")
+    right(self)
+
+
+@bug("slave", _START)
+def crash_slave_at_start(right: Right, self: Process) -> None:
+    _crash_successor("slave")
+    right(self)
+
+
+@bug("router", _START)
+def crash_router_at_start(right: Right, self: Process) -> None:
+    _crash_successor("router")
+    right(self)
 
 
 @bug("router", _START)
@@ -306,6 +324,11 @@ def crash_at_full_read(right: Right, self: object, sources: object, request: Tim
     if request.until_now:
         _crash_once("master")
     right(self, sources, request, *rest)
+
+
+def _crash_successor(kind: str) -> None:
+    if is_successor(kind):
+        _crash_once(kind)
 
 
 def _crash_once(kind: str) -> None:

@@ -44,6 +44,7 @@ class Case:
 
 
 _ENDED = rf"the {{kind}} of {{host}} \(pid {{pid}}\) ended.*{bugs.LAST_WORDS}"
+_ENDED_UNSEEN = r"the {kind} of {host} .*successors ended 2 times.*\(pid {pid}\) has ended: exit status 70"
 
 CASES = (
     Case(
@@ -125,6 +126,9 @@ CASES = (
     Case(
         PROCESSES, "no other process fails", bugs.crash_slave_between_faults, _ENDED, plan("kill:standby", "kill:slave")
     ),
+    Case(PROCESSES, "no other process fails", bugs.crash_master_at_start, _ENDED_UNSEEN),
+    Case(PROCESSES, "no other process fails", bugs.crash_slave_at_start, _ENDED_UNSEEN, plan("kill:slave")),
+    Case(PROCESSES, "no other process fails", bugs.crash_router_at_start, _ENDED_UNSEEN, plan("kill:router")),
     Case(PROCESSES, "no other process fails", bugs.crash_at_full_read, _ENDED),
     Case(STOPPED, STOPPED, bugs.skip_post_of_stopped, r"-w1/\d+: .*stopped-1 never received it$", WITH_STOPPED_CLIENT),
     Case(

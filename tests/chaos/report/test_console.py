@@ -92,7 +92,7 @@ def test_a_problem_keeps_its_lines_and_is_never_markup(tmp_path: Path) -> None:
     append(tmp_path / "run.jsonl", [{"t": 9, "e": "fault", **fault}])
     checks, _, verdict = printed(build(tmp_path)).partition("\nFailed: ")
     indented = PROBLEM.replace("\n", "\n    ")
-    assert f"\n    {indented}\n" in checks.partition("broken  ")[2]
+    assert f": {indented}\n" in checks.partition("broken  ")[2]
     assert indented in verdict.partition("\n  - ")[2]
     escaped = PROBLEM.replace("<b>", "&lt;b&gt;")
     assert f'<div class="bad problem">{escaped}</div></td>' in (tmp_path / "report.html").read_text()

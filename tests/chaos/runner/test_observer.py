@@ -67,7 +67,16 @@ def test_a_master_that_is_aside_is_no_obstacle_unless_its_host_has_another_probl
 def test_only_a_master_that_steps_aside_without_a_fault_makes_its_host_slow(tmp_path: Path) -> None:
     with closing(RunRecorder(tmp_path)) as recorder:
         observer = Observer(recorder)
-        observer.targets = ("h1",)
+        observer.aim_at(["h1"])
         for host in ("h1", "h3", "h3"):
             observer.see(aside(host))
     assert read_record(tmp_path).slow_hosts == ("h3",)
+
+
+def test_a_target_must_serve_again_unless_it_is_aside_at_its_fault(tmp_path: Path) -> None:
+    with closing(RunRecorder(tmp_path)) as recorder:
+        observer = Observer(recorder)
+        observer.see(aside("h1"))
+        observer.see(aside("h3"))
+        observer.aim_at(["h1", "h2", "h3"])
+    assert observer.targets == {"h1", "h2"}
