@@ -88,11 +88,14 @@ def test_a_run_without_figures_has_no_table() -> None:
 
 def test_a_problem_keeps_its_lines_and_is_never_markup(tmp_path: Path) -> None:
     write_run(tmp_path)
-    fault = {"window": 2, "kind": "kill", "target": "slave", "asked_ns": 5, "problem": PROBLEM}
+    fault = {"window": 2, "kind": "kill", "target": "slave", "host": "h2", "asked_ns": 5, "problem": PROBLEM}
     append(tmp_path / "run.jsonl", [{"t": 9, "e": "fault", **fault}])
     checks, _, verdict = printed(build(tmp_path)).partition("\nFailed: ")
     indented = PROBLEM.replace("\n", "\n    ")
     assert f": {indented}\n" in checks.partition("broken  ")[2]
     assert indented in verdict.partition("\n  - ")[2]
     escaped = PROBLEM.replace("<b>", "&lt;b&gt;")
-    assert f'<div class="bad problem">{escaped}</div></td>' in (tmp_path / "report.html").read_text()
+    assert (
+        f'<div class="bad problem">window 2, kill of slave on h2: {escaped}</div></td>'
+        in (tmp_path / "report.html").read_text()
+    )
