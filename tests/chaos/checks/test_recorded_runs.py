@@ -19,7 +19,7 @@ from tests.chaos.runs import unpack
 
 pytestmark = pytest.mark.seconds
 
-KINDS = ("follower", "reread", "course", "stopped", "crowd", "mixed")
+KINDS = ("follower", "reread", "course", "stopped", "crowd", "mixed", "live")
 DAMAGES = ("drop", "repeat", "exchange", "invent", "cut")
 _Item = TypeVar("_Item")
 

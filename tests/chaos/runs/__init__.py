@@ -2,7 +2,7 @@
 
     0.4.0     recorded by that release, with its report.json
     0.5.0     recorded by that release, with its report.json
-    current   has every delivery to course clients
+    current   also has the open timeline of the mixer, and the ends of processes
 
 To record one, run this command. Pack plan.json, run.jsonl, history/ and events/, without the paths of your machine.
 
