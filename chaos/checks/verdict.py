@@ -51,7 +51,6 @@ class Verdict:
     faults: tuple[CheckedFault, ...]
     between_faults: tuple[Waits, ...]
     stopped_followers: tuple[str, ...]  # a sentence for each of their first wrong posts
-    not_recovered: tuple[str, ...]  # a sentence for each such fault
     crashes: tuple[Crash, ...]
 
 
@@ -65,14 +64,14 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     posts = by_window(record, (write.answered_ns for write in seen.acknowledged))
     faults, between = measure(plan, record, seen, posts)
     stopped = tuple(map(str, timelines.of_stopped_followers[:3]))
-    not_recovered, crashed = tuple(_not_recovered(record)), crashes(record)
+    crashed = crashes(record)
     failures = (
         *_wrong_posts(delivered, course),
         *(f"{len(follows)} follows are wrong, the first is {first}" for first in follows[:1]),
         *stopped,
         *leaders,
         *states,
-        *not_recovered,
+        *_not_recovered(record),
         *(crash.sentence for crash in crashed),
     )
     waits_ms = {checked.fault.window: checked.waits.longest_ms.get(Client.WRITES, 0) for checked in faults}
@@ -80,9 +79,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     missing = coverage_gaps(plan, record, seen, posts, waits_ms)
     word = Word.FAIL if failures else Word.TOO_SLOW if slow else Word.NO_VERDICT if missing else Word.PASS
     reasons = (*failures, *slow, *missing)
-    return Verdict(
-        word, reasons, delivered, course, follows, leaders, states, faults, between, stopped, not_recovered, crashed
-    )
+    return Verdict(word, reasons, delivered, course, follows, leaders, states, faults, between, stopped, crashed)
 
 
 def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:

@@ -30,6 +30,7 @@ def checks(run: Run) -> list[Check]:
     live_posts = sum(len(mixer.live.deliveries) for mixer in seen.mixers if mixer.live)
     mixed = _count(changes, "change"), _count(listings, "list"), _count(live_posts, "live post")
     terms, entries = {leader.term for leader in record.leaders}, {digest.applied_index for digest in record.digests}
+    problems = [checked.fault.problem for checked in verdict.faults if checked.fault.problem]
     recovered = sum(bool(checked.fault.recovered_ns) for checked in verdict.faults)
     crashes = ("\n  ".join((crash.sentence, *(crash.last_lines or [_NO_LINES]))) for crash in verdict.crashes)
     with_router = f"; a failing router dropped {course.lost_with_router}" if course.lost_with_router else ""
@@ -76,7 +77,7 @@ def checks(run: Run) -> list[Check]:
             "what is hit comes back, and takes nothing along",
             "every target recovers, and no other process fails",
             f"{_count(recovered, 'fault')}, {record.watched} processes" if recovered and record.watched else "",
-            _first_few((*verdict.not_recovered, *crashes), 10),
+            _first_few((*problems, *crashes), 10),
             "an injected fault, and a record of all processes until the end, which runs before 0.6.0 lack",
         ),
         Check(

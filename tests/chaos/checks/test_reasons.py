@@ -54,5 +54,5 @@ def test_each_failure_of_the_cluster_is_named() -> None:
     )
     verdict = failed(record)
     crashed = (crash.sentence for crash in verdict.crashes)
-    assert verdict.reasons[:4] == (*verdict.two_leaders, *verdict.different_states, *verdict.not_recovered, *crashed)
+    assert (*verdict.reasons[:2], verdict.reasons[3]) == (*verdict.two_leaders, *verdict.different_states, *crashed)
     assert_sentences(verdict.reasons[:4], "5 2 3", "9 h1 h2", "7 kill slave h3 gone", "router h4 41")

@@ -38,7 +38,8 @@ def table(run: Run) -> list[list[str]]:
 
 
 def test_a_run_with_kills_a_lasting_fault_and_a_crowd_has_checks_one_table_and_the_verdict(tmp_path: Path) -> None:
-    run = build(unpack("current", tmp_path))
+    recorded = build(unpack("current", tmp_path))
+    run = replace(recorded, record=replace(recorded.record, idle_cores=0))  # which causes a warning
     checks, _, verdict = printed(run).split("\n\n")
     assert all(line.startswith(("held  ", "not checked  ")) for line in checks.splitlines())
     assert verdict.splitlines() == [run.warning, f"report: {run.folder}/report.html", *summary(run)]
@@ -92,10 +93,7 @@ def test_a_problem_keeps_its_lines_and_is_never_markup(tmp_path: Path) -> None:
     append(tmp_path / "run.jsonl", [{"t": 9, "e": "fault", **fault}])
     checks, _, verdict = printed(build(tmp_path)).partition("\nFailed: ")
     indented = PROBLEM.replace("\n", "\n    ")
-    assert f": {indented}\n" in checks.partition("broken  ")[2]
+    assert f"\n    {indented}\n" in checks.partition("broken  ")[2]
     assert indented in verdict.partition("\n  - ")[2]
     escaped = PROBLEM.replace("<b>", "&lt;b&gt;")
-    assert (
-        f'<div class="bad problem">window 2, kill of slave on h2: {escaped}</div></td>'
-        in (tmp_path / "report.html").read_text()
-    )
+    assert f'<div class="bad problem">{escaped}</div></td>' in (tmp_path / "report.html").read_text()
