@@ -32,12 +32,13 @@ def crashes(record: RunRecord) -> tuple[Crash, ...]:
         if (cause := _cause(record, end)) is None:
             found.append(Crash(_without_fault(record, end), _last_lines(record, end, reports)))
             continue
-        counts[cause.window, end.noun, end.host] += max(end.times, len(reports))
+        own = [report for report in reports if report.at_ns >= cause.began_ns]  # an older one can arrive late
+        counts[cause.window, end.noun, end.host] += max(end.times, len(own), len(_pids(end, own)))
         times, allowed = counts[cause.window, end.noun, end.host], kind_of(cause.kind).max_ends
         if times > allowed:
             sentence = f"{_name(end)} and its successors ended {times} times in window {cause.window}"
             sentence += f", but {cause.label} explains only {allowed}"
-            found.append(Crash(sentence, _last_lines(record, end, reports)))
+            found.append(Crash(sentence, _last_lines(record, end, own)))
     return tuple(found)
 
 
@@ -61,6 +62,11 @@ def _cause(record: RunRecord, end: ProcessEnd) -> FaultRecord | None:
     return fault if fault.reaches(kind_of(fault.kind).ends, end.host, end.noun) else None
 
 
+def _pids(end: ProcessEnd, reports: Sequence[JournalEntry]) -> set[int]:
+    """Return the known pids of the processes that have ended. Not every end has a report, or every report a pid."""
+    return {end.pid, *(report.event.pid for report in reports if isinstance(report.event, Ended))} - {0}
+
+
 def _name(end: ProcessEnd) -> str:
     return f"the {end.noun} of {end.host} (pid {end.pid})"
 
@@ -74,7 +80,7 @@ def _without_fault(record: RunRecord, end: ProcessEnd) -> str:
 def _last_lines(record: RunRecord, end: ProcessEnd, reports: Sequence[JournalEntry]) -> tuple[str, ...]:
     """Return the last lines of the process and of its successors that have ended, with the reports of these ends."""
     entries = Stream(lambda: (entry for entry in record.journal if entry.host == end.host))
-    pids = {end.pid, *(report.event.pid for report in reports if isinstance(report.event, Ended))} - {0}
+    pids = _pids(end, reports)
     own = deque((entry for entry in entries if entry.pid in pids or entry in reports), LAST_LINES)
     if not own and end.noun == "router":  # in a playground, its lines get a pid only from a report
         own.extend(entry for entry in entries if not entry.pid)

@@ -149,7 +149,7 @@ def test_the_journal_shows_a_successor_that_has_ended_unseen(second: JournalEntr
 
 def test_each_report_counts_once() -> None:
     faults = FAULT, replace(FAULT, window=2, asked_ns=1300, recovered_ns=1900)
-    ends, journal = (END, replace(END, noticed_ns=1500)), [reported(END.noticed_ns, 41), reported(1301, 42)]
+    ends, journal = (END, replace(END, pid=42, noticed_ns=1500)), [reported(END.noticed_ns, 41), reported(1301, 42)]
     assert crashes(RunRecord(faults=faults, ends=ends, journal=journal)) == ()
 
 
@@ -158,3 +158,20 @@ def test_an_injection_that_failed_explains_no_end_after_the_next_fault_has_begun
     untried = FaultRecord(2, "kill", "slave")
     assert not crashes(RunRecord(faults=(failed, untried), ends=(END,)))
     assert crashes(RunRecord(faults=(failed, replace(untried, host="h2", asked_ns=300)), ends=(END,)))
+
+
+@pytest.mark.parametrize(("at_ns", "wanted"), [(FAULT.asked_ns - 1, False), (FAULT.asked_ns, True)])
+def test_a_report_from_before_the_fault_does_not_count(at_ns: int, wanted: bool) -> None:
+    journal = [reported(at_ns, 0), reported(400, 0)]
+    assert bool(crashes(RunRecord(faults=(FAULT,), ends=(END,), journal=journal))) == wanted
+
+
+@pytest.mark.parametrize(("pid", "wanted"), [(END.pid, False), (0, False), (42, True)])
+def test_the_report_of_another_pid_counts_although_the_first_end_has_none(pid: int, wanted: bool) -> None:
+    assert bool(crashes(RunRecord(faults=(FAULT,), ends=(END,), journal=[reported(400, pid)]))) == wanted
+
+
+def test_each_crash_has_only_the_reports_since_the_previous_one() -> None:
+    ends, journal = (END, replace(END, pid=42, noticed_ns=900)), [reported(END.noticed_ns, 41), reported(600, 42)]
+    found = crashes(RunRecord(ends=ends, journal=journal))
+    assert [crash.last_lines for crash in found] == [("41 has ended",), ("42 has ended",)]
