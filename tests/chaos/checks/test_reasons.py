@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from chaos.checks.timelines import Finding
 from chaos.checks.verdict import Verdict, Word, check_run
 from chaos.records.history import Change, Histories, MixerHistory, Result, StoppedFollowerHistory
 from chaos.records.plan import Plan
@@ -56,3 +57,7 @@ def test_each_failure_of_the_cluster_is_named() -> None:
     crashed = (crash.sentence for crash in verdict.crashes)
     assert (*verdict.reasons[:2], verdict.reasons[3]) == (*verdict.two_leaders, *verdict.different_states, *crashed)
     assert_sentences(verdict.reasons[:4], "5 2 3", "9 h1 h2", "7 kill slave h3 gone", "router h4 41")
+
+
+def test_a_finding_is_one_line_although_its_post_has_a_line_end() -> None:
+    assert str(Finding("r/c/5\n", "it is lost")) == "r/c/5: it is lost"
