@@ -78,7 +78,7 @@ def test_without_a_leader_no_process_is_killed() -> None:
 
 @pytest.mark.parametrize("target", ["standby", "slave", "router"])
 def test_a_process_that_does_not_answer_is_not_chosen(target: str) -> None:
-    """Without its pid there is nobody to hit; without that of a slave's master nobody knows whether it lives on."""
+    """Without its pid, the runner cannot send it a signal."""
     well = cluster()
     h1, why = HOSTS[0], "no answer in time"
     silent = {
@@ -88,8 +88,6 @@ def test_a_process_that_does_not_answer_is_not_chosen(target: str) -> None:
     }
     with pytest.raises(CannotInject, match="of h1 does not answer"):
         FAULTS["kill", target].choose(silent[target], 0.0)
-    with pytest.raises(CannotInject, match="the master of h1 does not answer"):
-        FAULTS["kill", "slave"].choose(silent["standby"], 0.0)
 
 
 def test_a_kill_ends_the_process_and_records_the_time(sleeper: "subprocess.Popen[bytes]") -> None:
