@@ -33,6 +33,7 @@ def crashes(record: RunRecord) -> tuple[Crash, ...]:
             found.append(Crash(_without_fault(record, end), _last_lines(record, end, reports)))
             continue
         own = [report for report in reports if report.at_ns >= cause.began_ns]  # an older one can arrive late
+        # Incarnations, reports and pids can each miss an end, so the highest count is the best one.
         counts[cause.window, end.noun, end.host] += max(end.times, len(own), len(_pids(end, own)))
         times, allowed = counts[cause.window, end.noun, end.host], kind_of(cause.kind).max_ends
         if times > allowed:
@@ -43,7 +44,7 @@ def crashes(record: RunRecord) -> tuple[Crash, ...]:
 
 
 def _with_reports(record: RunRecord) -> Iterator[tuple[ProcessEnd, list[JournalEntry]]]:
-    """Yield each end with the reports of ends at its place, since the runner had noticed the previous one."""
+    """Yield each end with the reports about its kind of process on its host, since the previous such end."""
     reports = defaultdict[tuple[str, str], list[JournalEntry]](list)
     for entry in record.journal:
         if isinstance(entry.event, Ended) and entry.is_exact:

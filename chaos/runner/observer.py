@@ -10,7 +10,7 @@ _PROCESSES = (Target.STANDBY, Target.SLAVE, Target.ROUTER)  # of a host; its mas
 
 
 class Observer:
-    """Remembers the earlier answers of one cluster."""
+    """Compares each status of one cluster with the earlier ones."""
 
     def __init__(self, recorder: RunRecorder) -> None:
         self._recorder = recorder

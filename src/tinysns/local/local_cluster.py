@@ -200,7 +200,8 @@ class LocalCluster:
         with (self.folder / f"{name}.log").open("ab", buffering=0) as log:
             if process is not None:  # as systemd logs it on a real host
                 kind = "router" if name == "router" else "slave"
-                log.write(f"{Ended.of(kind, process.pid, process.returncode, time.time())}\n".encode())
+                with suppress(OSError):  # a full disk must not prevent the restart
+                    log.write(f"{Ended.of(kind, process.pid, process.returncode, time.time())}\n".encode())
             self._processes[name] = subprocess.Popen(
                 (*self._python, *program, self.folder / settings),
                 stdin=subprocess.DEVNULL,
