@@ -16,7 +16,9 @@ from tests import certificates
 
 pytestmark = pytest.mark.cluster
 
-UNHURRIED = {"election": 1000}  # ms: a busy machine may keep a leader waiting; the tests wait longer
+# In ms. A busy machine can keep a leader waiting, and can stall its disk for seconds. It would then rightly hand over.
+PATIENT_WITH_DISKS = {"disk_stall": 60_000}
+UNHURRIED = {"election": 1000} | PATIENT_WITH_DISKS
 
 
 def found(folder: Path, peers: dict[int, str]) -> None:
@@ -361,7 +363,7 @@ def test_a_stopped_leader_is_replaced_and_follows_when_it_goes_on(tmp_path: Path
 
 @pytest.mark.parametrize("timeout", ["election", "suspect"])
 def test_a_raised_timeout_covers_a_hang_of_the_leader(tmp_path: Path, timeout: str) -> None:
-    with processes(tmp_path, 3, durations_ms={timeout: 6000}) as members:
+    with processes(tmp_path, 3, durations_ms={timeout: 6000} | PATIENT_WITH_DISKS) as members:
         leads = leading(members)
         term = leads.ask()["term"]
         leads.signal(signal.SIGSTOP)
