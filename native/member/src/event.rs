@@ -74,7 +74,6 @@ pub enum Frame {
 pub struct Probe {
     /// On the leader's monotonic clock.
     pub sent_at: Duration,
-    pub commit: u64,
     pub aside: Aside,
 }
 

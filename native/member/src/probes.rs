@@ -1,6 +1,6 @@
 //! Measures the lag of each member for the leader, and spreads the leader's decisions. lag.rs has the rule.
 //!
-//! 1. `probe`: with each heartbeat, the leader sends its commit index, its time, and the members that are aside.
+//! 1. `probe`: with each heartbeat, the leader sends its time, and the members that are aside.
 //! 2. `on_probe`: a member answers at once with the longer wait of its log and its state. The answer needs no disk.
 //! 3. `on_lag`: the leader compares that with the delay of the answer itself, and takes the longer one as a sample.
 //!
@@ -24,12 +24,8 @@ pub(crate) struct Probes {
     pub aside: Aside,
     /// See `Event::StateLag`.
     pub state_lag: Duration,
-    /// The commit index in the last probe. raft sends a member none beyond the end of its log.
-    leaders_commit: u64,
     /// From the commit of an entry until it is durable here.
     log: Stopwatch,
-    /// From the arrival of an entry until it is durable here. It shows whether the disk explains `log`.
-    disk: Stopwatch,
     /// As leader: from the proposal of an entry until its commit.
     commit: Stopwatch,
     /// The sum of this member's waits for missed pulses. Each probe halves it.
@@ -79,8 +75,7 @@ impl Member {
     /// Call this after each turn.
     pub(crate) fn note_progress(&mut self) {
         let (log, now) = (&self.raft.raft.raft_log, self.now.monotonic);
-        self.probes.log.note(log.persisted, log.committed.max(self.probes.leaders_commit), now);
-        self.probes.disk.note(log.persisted, log.last_index(), now);
+        self.probes.log.note(log.persisted, log.committed, now);
         self.probes.commit.note(log.committed, log.last_index(), now);
     }
 
@@ -93,7 +88,6 @@ impl Member {
         if raft.heartbeat_elapsed() > 0 {
             return;
         }
-        let commit = raft.raft_log.committed;
         if self.probes.enter_term(raft.term) {
             self.probes.standings = Standings::inherit(&self.probes.aside);
             self.probes.commit = Stopwatch::default();
@@ -103,7 +97,7 @@ impl Member {
         let voters = &self.memberships.latest().voters;
         let aside = self.probes.standings.decide(self.probes.commit.take(now), voters, &self.timing);
         for peer in self.links.keys() {
-            let probe = Probe { sent_at: now, commit, aside: aside.clone() };
+            let probe = Probe { sent_at: now, aside: aside.clone() };
             self.out.push(Action::Send { to: *peer, frame: Frame::Probe(probe) });
         }
         self.take_decision(aside);
@@ -115,7 +109,6 @@ impl Member {
             return;
         }
         self.probes.enter_term(self.raft.raft.term);
-        self.probes.leaders_commit = probe.commit;
         let lag = self.own_lag();
         self.out.push(Action::Send { to: from, frame: Frame::Lag { sent_at: probe.sent_at, lag } });
         self.take_decision(probe.aside);
@@ -152,9 +145,7 @@ impl Member {
     }
 
     fn own_lag(&mut self) -> Lag {
-        let time = self.probes.log.take(self.now.monotonic);
-        let is_disk_slow = self.probes.disk.take(self.now.monotonic) >= time.min(self.timing.lag_margin()) / 2;
-        let log = Lag { time, stage: if is_disk_slow { Stage::Log } else { Stage::Line } };
+        let log = Lag { time: self.probes.log.take(self.now.monotonic), stage: Stage::Log };
         let line = Lag { time: self.probes.pulse_waits, stage: Stage::Line };
         self.probes.pulse_waits /= 2;
         log.max(line).max(Lag { time: self.probes.state_lag, stage: Stage::State })

@@ -58,10 +58,10 @@ pub fn encode(frame: &Frame, out: &mut Vec<u8>) {
             let end = wire::LinkLogEnd { lost_leader, lost_term, last_term, last_index };
             encode_wire(link_frame::Frame::LogEnd(end), out);
         }
-        Frame::Probe(Probe { sent_at, commit, aside }) => {
+        Frame::Probe(Probe { sent_at, aside }) => {
             let aside =
                 aside.iter().map(|(node, stage)| wire::LinkAside { node: *node, stage: *stage as i32 }).collect();
-            let probe = wire::LinkProbe { sent_at_us: microseconds(*sent_at), commit: *commit, aside };
+            let probe = wire::LinkProbe { sent_at_us: microseconds(*sent_at), aside, ..Default::default() };
             encode_wire(link_frame::Frame::Pulse(wire::LinkPulse { probe: Some(probe), ..Default::default() }), out);
         }
         Frame::Lag { sent_at, lag: Lag { time, stage } } => {
@@ -114,7 +114,7 @@ pub fn decode(body: &[u8]) -> Result<Received, Garbled> {
         link_frame::Frame::Pulse(wire::LinkPulse { probe: Some(probe), .. }) => {
             let sent_at = Duration::from_micros(probe.sent_at_us);
             let aside = probe.aside.iter().map(|member| (member.node, stage(member.stage()))).collect();
-            Ok(Received::Frame(Frame::Probe(Probe { sent_at, commit: probe.commit, aside })))
+            Ok(Received::Frame(Frame::Probe(Probe { sent_at, aside })))
         }
         link_frame::Frame::Pulse(wire::LinkPulse { lag: Some(answer), .. }) => {
             let lag = Lag { time: Duration::from_micros(answer.lag_us), stage: stage(answer.stage()) };
@@ -196,7 +196,6 @@ mod tests {
             Frame::Raft(Message::default()),
             Frame::Probe(Probe {
                 sent_at: Duration::from_micros(9),
-                commit: 39,
                 aside: [(2, Stage::Line), (4, Stage::Log)].into(),
             }),
             Frame::Lag {

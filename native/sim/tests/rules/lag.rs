@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft::eraftpb::MessageType;
-use tinysns_member::{Aside, Disk, Event, Frame, NodeId, Probe, Stage};
+use tinysns_member::{Aside, Disk, Event, NodeId, Stage};
 use tinysns_sim::plan::Plan;
 use tinysns_sim::world::World;
 
@@ -68,14 +68,6 @@ fn a_standby_that_loses_packets_steps_aside() {
         group.network.set_loss(2, 0.1);
         group.until(ms(10_000), |group| group.processes().any(|(_, p)| p.aside == [(2, Stage::Line)].into()));
     }
-}
-
-#[test]
-fn entries_that_arrive_late_are_no_fault_of_the_disk() {
-    let mut group = World::idle(4);
-    let ahead = Probe { sent_at: group.now, commit: 1000, aside: Aside::new() };
-    group.step(2, vec![Event::Frame { from: 1, frame: Frame::Probe(ahead) }]);
-    group.until(ms(2000), |group| all_know(group, &[(2, Stage::Line)].into()));
 }
 
 #[test]
