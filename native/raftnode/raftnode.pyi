@@ -170,6 +170,7 @@ class Status:
     fsync_usual_ms: float
     """How long slow writes to the log have taken recently."""
     log_bytes: int
+    """The size of the log's files on the disk, at most a second ago."""
     free_bytes: int
     free_inodes: int
 

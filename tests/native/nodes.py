@@ -217,7 +217,8 @@ def _serve(settings: dict[str, Any]) -> None:
                     member.node.compact(member.applied, keep)
                 role, leader_id, term = member.view
                 answer: dict[str, Any] = {"role": role, "leader": leader_id, "term": term, "applied": member.applied}
-                answer["first"] = member.node.status().first
+                status = member.node.status()
+                answer |= {"first": status.first, "pending": status.pending, "log_bytes": status.log_bytes}
                 if question.get("commands"):
                     answer["commands"] = [command.decode() for command in member.commands]
                 print(json.dumps(answer), flush=True)

@@ -267,7 +267,7 @@ pub enum Action {
     /// The logs of the others begin after the end of this one. Copy a snapshot from another member, at `index` or
     /// later, make it durable, and report `Event::Installed`. Until then, the member neither votes nor follows.
     FetchState { index: u64 },
-    /// A compaction is durable: remove or reuse old log files.
+    /// A compaction is durable: remove old log files.
     Compacted,
     /// This peer has lost data that it had confirmed (rollback.rs). Refuse its links, and send it the reason.
     Refuse { peer: NodeId },

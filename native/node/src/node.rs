@@ -85,6 +85,8 @@ impl Node {
         let _signals = Signals::block(); // signals must reach Python's main thread, not these threads
         let log = Arc::new(Log::open(&settings.path, settings.file_mb, settings.keep_mb)?);
         let member = open_member(&settings, &log)?;
+        log.delete_abandoned_files()?;
+        log.measure();
         let poll = Poll::new().map_err(no_descriptor)?;
         let listener = listen(settings.listen, poll.registry(), LISTENER).map_err(|error| {
             StartError::CannotListen(format!("cannot listen for members on {}: {error}", settings.listen))

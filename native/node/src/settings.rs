@@ -36,7 +36,7 @@ pub struct Settings {
     pub limits: Limits,
     /// The size of a log file, in MiB.
     pub file_mb: u64,
-    /// The size of the log in MiB from which files with only compacted entries are removed or reused.
+    /// The size of the log in MiB from which files with only compacted entries are removed.
     pub keep_mb: u64,
 }
 

@@ -225,7 +225,7 @@ def _figures(status: pb.MasterStatus) -> Iterator[Figure]:
     yield Figure("tinysns_master_last_index", status.last_index, "Index of the newest entry in its log")
     yield Figure("tinysns_master_commit_index", status.commit_index, "Index of the newest entry known to be committed")
     yield Figure("tinysns_master_applied_index", status.applied_index, "Index of the newest entry in its database")
-    yield Figure("tinysns_master_log_bytes", status.log_bytes, "Size of its log")
+    yield Figure("tinysns_master_log_bytes", status.log_bytes, "Size of its log files on the disk")
     yield Figure("tinysns_master_log_fsyncs_total", status.fsyncs, "Log writes that were synced to disk")
     yield Figure("tinysns_master_log_fsync_seconds", status.fsync_usual_ms / 1000, "Recent duration of a log write")
     yield Figure("tinysns_master_disk_free_bytes", status.free_bytes, "Free space on the data disk")

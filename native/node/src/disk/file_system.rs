@@ -4,7 +4,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{Error, ErrorKind, Read, Result, Seek, SeekFrom, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
+use std::sync::atomic::{AtomicI32, Ordering::Relaxed};
 use std::sync::Arc;
 
 use raft_engine::env::{FileSystem, Handle, Permission, WriteExt};
@@ -22,8 +22,6 @@ const PIECE: usize = 1 << 20;
 #[derive(Default)]
 pub struct NotedFiles {
     pub notes: Arc<IoNotes>,
-    /// The log is open. Files that are opened from now on are old ones that are reused.
-    pub log_is_open: AtomicBool,
 }
 
 /// An open file of the log.
@@ -62,12 +60,12 @@ impl FileSystem for NotedFiles {
         }))
     }
 
-    /// While raft-engine opens the log, it opens only the newest files for writing. An earlier process may have left
-    /// data in them that never reached the disk.
+    /// raft-engine calls this only while it opens the log, and for writing only with the newest files. An earlier
+    /// process may have left data in them that never reached the disk.
     fn open<P: AsRef<Path>>(&self, path: P, permission: Permission) -> Result<NotedFile> {
         let writes = permission == Permission::ReadWrite;
         let file = OpenOptions::new().read(true).write(writes).open(path)?;
-        if writes && !self.log_is_open.load(Relaxed) {
+        if writes {
             write_again(&file)?;
         }
         self.noted(Ok(file))

@@ -14,7 +14,7 @@
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, RwLock};
 
 use raft::eraftpb::{ConfState, Entry, HardState, SnapshotMetadata};
@@ -24,6 +24,7 @@ use tinysns_member::{Archive, NodeId, Proofs, Records, Unusable, Write};
 
 use super::file_system::NotedFiles;
 use super::io_notes::IoNotes;
+use super::log_files;
 use crate::settings::StartError;
 
 /// The only raft group.
@@ -61,6 +62,8 @@ pub struct Log {
     /// None once it is closed.
     engine: RwLock<Option<Engine<NotedFiles>>>,
     pub notes: Arc<IoNotes>,
+    /// The last result of `measure`.
+    bytes: AtomicU64,
     /// Proofs that join the next batch (peers.rs).
     pub(super) new_proofs: Mutex<Option<Proofs>>,
 }
@@ -76,7 +79,7 @@ impl Log {
             recovery_mode: RecoveryMode::TolerateTailCorruption,
             target_file_size: ReadableSize::mb(file_mb),
             purge_threshold: ReadableSize::mb(keep_mb),
-            enable_log_recycle: true,
+            enable_log_recycle: false, // a kill leaves a gap after the files that wait for reuse (log_files.rs)
             recovery_threads: 2,
             ..Config::default()
         };
@@ -84,9 +87,13 @@ impl Log {
             drop_cached_copies(path)?; // first, because the engine writes its newest files again from what it reads
         }
         let engine = Engine::open_with_file_system(config, files.clone()).map_err(|error| not_opened(path, error))?;
-        files.log_is_open.store(true, Relaxed);
-        let engine = RwLock::new(Some(engine));
-        Ok(Log { path: path.to_owned(), engine, notes: files.notes.clone(), new_proofs: Mutex::default() })
+        Ok(Log {
+            path: path.to_owned(),
+            engine: RwLock::new(Some(engine)),
+            notes: files.notes.clone(),
+            bytes: AtomicU64::new(0),
+            new_proofs: Mutex::default(),
+        })
     }
 
     /// Creates the log of a new group. With voters, it begins as if a state had been applied up to `index` in term 1.
@@ -152,6 +159,11 @@ impl Log {
                 .map_err(|error| self.unusable(&format!("entry {index} cannot be read"), error))?;
         }
         fs::remove_file(mark).map_err(|error| no_access(&self.path, &error))
+    }
+
+    /// Call this after all checks: in a damaged log, the abandoned files can hold data.
+    pub fn delete_abandoned_files(&self) -> Result<(), StartError> {
+        log_files::delete_abandoned(&self.path).map_err(|error| no_access(&self.path, &error))
     }
 
     /// Refuses this log from the next start on, for this reason.
@@ -223,15 +235,22 @@ impl Log {
         self.with(|engine| engine.write(&mut batch, SYNC)).map(drop)
     }
 
-    /// Removes files that have only compacted entries, or keeps them for reuse.
+    /// Removes files that have only compacted entries.
     pub fn purge(&self) -> raft_engine::Result<()> {
         let purged = self.with(Engine::purge_expired_files); // can move entries, and fails if it cannot read them
         purged.map(drop).inspect_err(|error| self.leave_mark(error))
     }
 
-    /// The size of the files in use, which may be partly empty.
+    /// Updates `bytes`, or keeps it if the folder cannot be read. Only the thread that purges may call this.
+    pub fn measure(&self) {
+        if let Ok(bytes) = log_files::total_bytes(&self.path) {
+            self.bytes.store(bytes, Relaxed);
+        }
+    }
+
+    /// The size of the files on the disk, at the last `measure`.
     pub fn bytes(&self) -> u64 {
-        self.with(|engine| Ok(engine.get_used_size() as u64)).unwrap_or(0)
+        self.bytes.load(Relaxed)
     }
 
     /// Closes the files, so that they can be opened again. Later calls fail.

@@ -19,7 +19,7 @@ pub enum Job {
     Write(Box<Write>),
     /// Store the newest `life` of each peer.
     Remember(BTreeMap<NodeId, u64>),
-    /// A compaction is durable: remove or reuse files that have no other entries.
+    /// A compaction is durable: remove files that have no other entries.
     Purge,
 }
 
@@ -98,10 +98,12 @@ impl LogThread {
         if let Err(error) = self.log.purge() {
             fail_stop(&format!("the log in {} cannot be compacted ({error})", self.path.display()));
         }
+        self.log.measure(); // the former size would start another compaction
     }
 
     /// Wakes the event loop only if the health of the disk has changed.
     fn measure(&self, state: &mut DiskState) {
+        self.log.measure();
         let Ok(space) = Space::of(&self.path) else { return }; // keeps the last result
         self.space.set(space);
         let measured = space.disk_state(self.reserve_bytes);

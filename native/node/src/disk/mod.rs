@@ -3,6 +3,7 @@
 pub mod file_system;
 pub mod io_notes;
 pub mod log;
+mod log_files;
 pub mod log_thread;
 mod peers;
 pub mod space;
