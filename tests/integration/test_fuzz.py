@@ -43,7 +43,7 @@ async def unexpected_error(channel: grpc.aio.Channel, method: str, messages: Seq
             pass
     except grpc.aio.AioRpcError as e:
         details = e.details() or ""
-        if e.code() is grpc.StatusCode.UNKNOWN and "DecodeError" not in details:  # so gRPC says that it is no message
+        if e.code() is grpc.StatusCode.UNKNOWN:
             return f"{method}: {details}"
     return ""
 

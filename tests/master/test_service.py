@@ -9,7 +9,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace
 
-import grpc
 import pytest
 
 from tests.master.test_founding import settings
@@ -18,6 +17,7 @@ from tinysns.master import snapshot_sender
 from tinysns.master.master_service import MIN_LEADING_SECONDS, MasterService
 from tinysns.master.snapshot_sender import MAX_TRANSFERS
 from tinysns.replication.replica import View
+from tinysns.rpc.failures import CallFailed
 from tinysns.service.counters import Counters
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
@@ -45,10 +45,6 @@ class Standing:
         return View(leader=2, term=9)
 
 
-class Ended(Exception):
-    """The call was ended with this status."""
-
-
 class Context:
     """A caller that takes so many chunks, and then stands still."""
 
@@ -62,9 +58,6 @@ class Context:
             self.stands_still.set()
             await self.goes_on.wait()
         self.chunks.append(chunk)
-
-    async def abort_with_status(self, status: grpc.Status) -> None:
-        raise Ended(status.details)
 
 
 def service(
@@ -98,7 +91,7 @@ async def test_concurrent_receivers_share_one_snapshot_that_leaves_no_file(
         await context.stands_still.wait()
     assert len(copy.made) == 1
     assert set(folder.rglob("*")) == before, "a crash now would leave nothing"
-    with pytest.raises(Ended, match="masters are already fetching a snapshot; try another master"):
+    with pytest.raises(CallFailed, match="masters are already fetching a snapshot; try another master"):
         await master.FetchState(REQUEST, Context())
     for context in slow:
         context.goes_on.set()
@@ -169,7 +162,7 @@ async def test_a_receiver_that_stands_still_is_dropped(
     monkeypatch.setattr(snapshot_sender, "STILL_SECONDS", 0.05)
     monkeypatch.setattr(snapshot_sender, "RESUME_SECONDS", 0.05)
     master = service(tmp_path, state, Standing())
-    with pytest.raises(Ended, match="the snapshot was not read"):
+    with pytest.raises(CallFailed, match="the snapshot was not read"):
         await master.FetchState(REQUEST, Context(takes=0))
     assert master._copies.is_there, "the receiver may resume"
     await until(lambda: not master._copies.is_there)
@@ -229,7 +222,7 @@ async def test_a_snapshot_request_that_cannot_be_served_is_refused_with_the_reas
     tmp_path: Path, state: StateMachine, cluster_id: str, replica: Standing, sentence: str
 ) -> None:
     request = pb.FetchStateRequest(cluster_id=cluster_id, at_least_index=7)
-    with pytest.raises(Ended, match=sentence):
+    with pytest.raises(CallFailed, match=sentence):
         await service(tmp_path, state, replica).FetchState(request, Context())
 
 
@@ -260,5 +253,5 @@ async def test_concurrent_digest_requests_read_the_state_once(tmp_path: Path, st
 
 
 async def test_without_certificates_no_port_shows_the_log(tmp_path: Path, state: StateMachine) -> None:
-    with pytest.raises(Ended, match="certificate"):
+    with pytest.raises(CallFailed, match="certificate"):
         await service(tmp_path, state, Standing()).GetLog(pb.LogRequest(), Context())

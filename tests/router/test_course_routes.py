@@ -12,6 +12,7 @@ from tinysns.router import course_routes
 from tinysns.router.addresses import Addresses
 from tinysns.router.course_routes import CALLS
 from tinysns.router.policy import Routing
+from tinysns.rpc.call_ends import CallEnds
 from tinysns.runtime.settings import MASTER, PROXY
 from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
 from tinysns.wire.csce438 import router_pb2 as csce438_router_pb2
@@ -39,7 +40,7 @@ async def served(masters: int = 3, to: str = PROXY, listen: str = ROUTERS[1]) ->
     routing = new_routing(3, listen=listen, routers=ROUTERS, course_clients=to)
     for rank in range(1, masters + 1):
         report(routing, rank, leader=2)
-    server = grpc.aio.server()
+    server = grpc.aio.server(interceptors=[CallEnds()])
     server.add_generic_rpc_handlers([*course_routes.handlers(routing, Addresses(routing.settings))])
     port = server.add_insecure_port("127.0.0.1:0")
     await server.start()

@@ -24,6 +24,7 @@ from tinysns.rpc import server as rpc_server
 from tinysns.rpc.callers import ANYBODY
 from tinysns.rpc.channels import Options
 from tinysns.rpc.server import MAX_RECEIVED_BYTES, Server, keepalive
+from tinysns.runtime.errors import CannotStart
 
 CALLERS = dict.fromkeys(("/test.Test/Stream", "/test.Test/Wait"), ANYBODY)
 
@@ -270,3 +271,36 @@ async def test_a_server_does_not_buffer_messages_that_it_has_not_read() -> None:
         second.cancel()
         writing.cancel()
         call.cancel()
+
+
+async def test_a_start_that_fails_on_its_second_port_frees_the_first() -> None:
+    first, second = (f"127.0.0.1:{port}" for port in free_ports(2))
+    with socket.create_server(("127.0.0.1", int(second.rpartition(":")[2]))), pytest.raises(CannotStart, match=second):
+        await Server().start([first, second], ())
+    server = Server()
+    await server.start([first, second], ())
+    await server.stop(0)
+
+
+async def test_a_write_to_a_client_that_has_left_logs_nothing(caplog: pytest.LogCaptureFixture) -> None:
+    async def stream(*_: object) -> None:
+        raise grpc.aio.InternalError("as `write` does, if gRPC has not yet reported the end of the call")
+
+    async with (
+        serving("Stream", grpc.unary_stream_rpc_method_handler(stream)) as (port,),
+        grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel,
+    ):
+        assert await channel.unary_stream("/test.Test/Stream")(b"").code() is grpc.StatusCode.UNAVAILABLE
+    assert not caplog.records
+
+
+async def test_an_unexpected_error_is_logged_with_its_traceback(caplog: pytest.LogCaptureFixture) -> None:
+    async def handler_with_a_bug(*_: object) -> None:
+        raise KeyError
+
+    async with (
+        serving("Wait", grpc.unary_unary_rpc_method_handler(handler_with_a_bug)) as (port,),
+        grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel,
+    ):
+        assert await channel.unary_unary("/test.Test/Wait")(b"").code() is grpc.StatusCode.UNKNOWN
+    assert "in handler_with_a_bug" in caplog.text

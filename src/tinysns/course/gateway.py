@@ -25,7 +25,7 @@ from tinysns.course.streams import Streams
 from tinysns.course.texts import DIALECTS, Dialect
 from tinysns.domain.names import Refused
 from tinysns.domain.writes import Login, Outcome, Write, check_write
-from tinysns.rpc.failures import CallFailed, sends_errors
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context
 from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
@@ -67,7 +67,7 @@ class Gateway:
         unary |= {name: partial(self._answer_write, interface, *what) for name, what in interface.writes.items()}
         unary |= dict.fromkeys(interface.ignored, _answer_empty)
         return {
-            **{name: grpc.unary_unary_rpc_method_handler(sends_errors(serve)) for name, serve in unary.items()},
+            **{name: grpc.unary_unary_rpc_method_handler(serve) for name, serve in unary.items()},
             interface.timeline: grpc.stream_stream_rpc_method_handler(partial(self.streams.serve, interface)),
         }
 

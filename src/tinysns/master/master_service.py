@@ -20,7 +20,7 @@ from tinysns.master.reporting import RouterLinks
 from tinysns.master.snapshot_sender import SnapshotSender, TooManyTransfers
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.replication.replica import Replica
-from tinysns.rpc.failures import AnyContext, CallFailed, sends_errors
+from tinysns.rpc.failures import AnyContext, CallFailed
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.single_flight import SingleFlight
@@ -67,7 +67,6 @@ class MasterService(master_pb2_grpc.MasterServicer):
         self._copies = SnapshotSender(state.copy_to, settings.data / "state")
         self._addresses = {m.node: m.address for m in settings.members}
 
-    @sends_errors
     async def FetchState(self, request: pb.FetchStateRequest, context: AnyContext) -> None:
         name = self._settings.name
         if request.cluster_id != self._cluster_id:
@@ -161,7 +160,6 @@ class MasterService(master_pb2_grpc.MasterServicer):
         applied_index, sha256 = await self._digest.get()
         return pb.StateDigest(applied_index=applied_index, sha256=sha256)
 
-    @sends_errors
     async def TransferLeadership(
         self, request: pb.TransferLeadershipRequest, context: AnyContext
     ) -> pb.TransferLeadershipReply:
@@ -173,7 +171,6 @@ class MasterService(master_pb2_grpc.MasterServicer):
             raise CallFailed(StatusCode.UNAVAILABLE, "NO_SUCCESSOR", sentence, definite=False) from None
         return pb.TransferLeadershipReply(leader=view.leader, term=view.term)
 
-    @sends_errors
     async def ChangeMember(self, request: pb.ChangeMemberRequest, context: AnyContext) -> pb.ChangeMemberReply:
         try:
             group = await self._members.change(request.node, Part(request.part))
@@ -182,7 +179,6 @@ class MasterService(master_pb2_grpc.MasterServicer):
             raise CallFailed(StatusCode.UNAVAILABLE, "NOT_YET", sentence, definite=False) from None
         return pb.ChangeMemberReply(voters=sorted(group.voters), learners=sorted(group.learners))
 
-    @sends_errors
     async def RaiseLevel(self, request: pb.RaiseLevelRequest, context: AnyContext) -> pb.RaiseLevelReply:
         try:
             await self._levels.rise()
@@ -193,7 +189,6 @@ class MasterService(master_pb2_grpc.MasterServicer):
             raise CallFailed(StatusCode.UNAVAILABLE, "NOT_YET", sentence, definite=False) from None
         return pb.RaiseLevelReply()
 
-    @sends_errors
     async def GetLog(self, request: pb.LogRequest, context: AnyContext) -> pb.LogPage:
         name = self._settings.name
         if self._settings.tls is None:  # operators then share the port of clients

@@ -17,7 +17,6 @@ from google.protobuf.message import Message
 from tinysns.router.addresses import Addresses, Translate
 from tinysns.router.policy import Routing
 from tinysns.router.reports import ReportRejected, report_of
-from tinysns.rpc.failures import sends_errors
 from tinysns.rpc.raw import Context, parse_replacing, receive
 from tinysns.runtime.settings import PROXY
 from tinysns.wire.csce438 import coordinator_pb2, sns_pb2
@@ -97,8 +96,8 @@ def _handler(routing: Routing, addresses: Addresses, answer: Answer) -> "grpc.Rp
             await context.write(await answer_one(raw, context))
 
     if answer is _dual_ping:
-        return grpc.stream_stream_rpc_method_handler(sends_errors(answer_each))
-    return grpc.unary_unary_rpc_method_handler(sends_errors(answer_one))
+        return grpc.stream_stream_rpc_method_handler(answer_each)
+    return grpc.unary_unary_rpc_method_handler(answer_one)
 
 
 def _server(routing: Routing) -> str:

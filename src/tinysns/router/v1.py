@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator
 from tinysns.router.addresses import Addresses, Translate
 from tinysns.router.policy import Routing
 from tinysns.router.reports import ReportRejected
-from tinysns.rpc.failures import AnyContext, sends_errors
+from tinysns.rpc.failures import AnyContext
 from tinysns.rpc.tls import holder
 from tinysns.wire.v1 import router_pb2 as pb
 from tinysns.wire.v1 import router_pb2_grpc
@@ -30,7 +30,6 @@ class RouterService(router_pb2_grpc.RouterServicer):
         self._started_unix_ns = time.time_ns()  # for display
         self._streams = itertools.count(1)
 
-    @sends_errors
     async def AddMaster(self, request: pb.Message, context: AnyContext) -> pb.Response:
         try:
             self._routing.record(request, next(self._streams))
@@ -43,7 +42,6 @@ class RouterService(router_pb2_grpc.RouterServicer):
             return pb.Response(result=pb.SUCCESS, msg=self._addresses.for_course_client(context)(address))
         return pb.Response(result=pb.NOT_FOUND, msg=str(self._routing.no_master()))
 
-    @sends_errors
     async def DualPing(self, request_iterator: AsyncIterator[pb.Message], context: AnyContext) -> None:
         # Not a generator: its `finally`, which reports a dead master, could wait for the garbage collector.
         stream, spoke, answered_at = next(self._streams), set[str](), 0.0
@@ -62,7 +60,6 @@ class RouterService(router_pb2_grpc.RouterServicer):
             for address in spoke:
                 self._routing.ended(address, stream)
 
-    @sends_errors
     async def GetRoute(self, request: pb.RouteRequest, context: AnyContext) -> pb.Route:
         route = self._routing.route(self._addresses.plain(request.stay))
         if route is None:

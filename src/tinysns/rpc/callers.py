@@ -10,13 +10,14 @@ import ipaddress
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 from urllib.parse import unquote
 
 import grpc
 from google.protobuf.message import Message
 
 from tinysns import wire
+from tinysns.rpc.call_ends import Handler, function_of, replaced
 from tinysns.rpc.failures import AnyContext, abort
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, holder
 from tinysns.runtime.log_limit import LogLimit
@@ -61,8 +62,6 @@ CALLERS: Mapping[str, str] = dict.fromkeys(_course_methods(), ANYBODY) | {
     f"/{service}/{method}": caller for caller, service, methods in _TABLE for method in methods.split()
 }
 """The permitted callers of each method, by its path, such as "/tinysns.v1.Sns/Write"."""
-
-Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
 
 
 class Guard(grpc.aio.ServerInterceptor):
@@ -121,18 +120,13 @@ def _checked(handler: Handler, check: Callable[[Any, AnyContext], Awaitable[None
 
     The handler must be a coroutine function. An asynchronous generator cannot be closed while it waits.
     """
-    asked = "stream" if handler.request_streaming else "unary"
-    kind = f"{asked}_{'stream' if handler.response_streaming else 'unary'}"
-    serve = getattr(handler, kind)
+    serve = function_of(handler)
 
     async def checked(request: Any, context: AnyContext) -> Any:
         await check(request, context)
         return await serve(request, context)
 
-    made: Handler = getattr(grpc, f"{kind}_rpc_method_handler")(
-        checked, handler.request_deserializer, handler.response_serializer
-    )
-    return made
+    return replaced(handler, checked, handler.request_deserializer)
 
 
 def _size_bytes(request: bytes | Message) -> int:

@@ -4,8 +4,8 @@ A definite failure had no effect. An indefinite one may have had an effect. Clie
 same session and number.
 """
 
-from collections.abc import Awaitable, Callable, Iterator
-from typing import Any, NoReturn, TypeAlias, TypeVar, cast
+from collections.abc import Iterator
+from typing import Any, NoReturn, TypeAlias
 
 import grpc
 from google.protobuf import any_pb2
@@ -16,7 +16,6 @@ DOMAIN = "tinysns"
 DEFINITE, INDEFINITE = "definite", "indefinite"
 
 AnyContext: TypeAlias = "grpc.aio.ServicerContext[Any, Any]"
-_Handler = TypeVar("_Handler", bound=Callable[..., Awaitable[object]])
 
 
 class CallFailed(Exception):
@@ -57,18 +56,6 @@ class CallFailed(Exception):
         """End the call with `status`."""
         await context.abort_with_status(rpc_status.to_status(self.status(definite=definite)))
         raise AssertionError("abort_with_status does not return")
-
-
-def sends_errors(handler: _Handler) -> _Handler:
-    """Let a handler end its call by raising CallFailed, which is definite by default. The context must come last."""
-
-    async def serve(*arguments: Any) -> object:
-        try:
-            return await handler(*arguments)
-        except CallFailed as e:
-            await e.end(arguments[-1], definite=True)
-
-    return cast(_Handler, serve)
 
 
 def unknown_user(user: str) -> CallFailed:

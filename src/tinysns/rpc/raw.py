@@ -40,21 +40,12 @@ async def receive(context: Context) -> bytes | None:
     return None if cast(object, raw) is grpc.aio.EOF else raw  # the type stubs do not mention EOF
 
 
-async def send(context: Context, message: bytes) -> bool:
-    """Send a message on the stream. Return False if the client has left during that time."""
-    try:
-        await context.write(message)
-    except grpc.aio.InternalError:  # otherwise, gRPC would log a traceback
-        return False
-    return True
-
-
 def parse(kind: type[M], data: bytes) -> M:
     """Parse `data`. Raise CallFailed if it is malformed."""
     try:
         return kind.FromString(data)
     except DecodeError:
-        raise _malformed(kind) from None
+        raise malformed(kind.DESCRIPTOR.full_name) from None
 
 
 def parse_replacing(kind: type[M], data: bytes) -> M:
@@ -67,9 +58,9 @@ def parse_replacing(kind: type[M], data: bytes) -> M:
     try:
         received = UnknownFieldSet(Empty.FromString(data))
     except DecodeError:
-        raise _malformed(kind) from None
+        raise malformed(kind.DESCRIPTOR.full_name) from None
     if len(received) > _MAX_REPAIRED_FIELDS:
-        raise _malformed(kind)
+        raise malformed(kind.DESCRIPTOR.full_name)
     message = kind()
     for index in range(len(received)):
         value = received[index]
@@ -80,6 +71,6 @@ def parse_replacing(kind: type[M], data: bytes) -> M:
     return message
 
 
-def _malformed(kind: type[Message]) -> CallFailed:
-    sentence = f"cannot parse the message as {kind.DESCRIPTOR.full_name}; use the service's proto files, and send UTF-8"
+def malformed(expected: str) -> CallFailed:
+    sentence = f"cannot parse the message as {expected}; use the service's proto files, and send UTF-8"
     return CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "BROKEN_MESSAGE", sentence)

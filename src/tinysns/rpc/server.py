@@ -19,7 +19,8 @@ from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
 from tinysns.rpc.bearer import MAX_TOKEN_CHARACTERS
-from tinysns.rpc.callers import CALLERS, Guard, Handler
+from tinysns.rpc.call_ends import CallEnds, Handler
+from tinysns.rpc.callers import CALLERS, Guard
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, Options
 from tinysns.rpc.lost_hosts import limit_unsent_bytes, ping_options, watch_connections
 from tinysns.rpc.tls import server_credentials
@@ -160,7 +161,7 @@ class Server:
         alive = keepalive(_KEEPALIVE_SECONDS) if ends_abandoned else ping_options(VANISHED_SECONDS)
         # If an option occurs twice, gRPC uses the first. The dictionary keeps the last.
         self._options = tuple(dict((*_OPTIONS, *alive, *options)).items())
-        self._guard = Guard(hosts, tls is not None, callers)
+        self._interceptors = (CallEnds(), Guard(hosts, tls is not None, callers))
         self._tls = tls
         self._ports: list[grpc.aio.Server] = []
         self._port_numbers = set[int]()
@@ -172,9 +173,20 @@ class Server:
     async def start(self, addresses: Sequence[str], services: Sequence[str], tls_address: str = "") -> None:
         """Listen on all `addresses` ("10.0.0.1:3011", "unix:/run/x.sock"), and on `tls_address` for clients over TLS.
 
-        Raise CannotStart if an address or the certificates cannot be used.
+        Raise CannotStart if an address or the certificates cannot be used. No port stays bound in that case.
         """
-        names = (*services, health.SERVICE_NAME, reflection.SERVICE_NAME)
+        try:
+            self._bind(addresses, (*services, health.SERVICE_NAME, reflection.SERVICE_NAME), tls_address)
+        except BaseException:
+            for port in self._ports:  # gRPC frees only the ports of a server that has started
+                await port.start()
+                await port.stop(None)
+            raise
+        for port in self._ports:
+            await port.start()
+        self._tasks.start("lost hosts", watch_connections(self._port_numbers, VANISHED_SECONDS))
+
+    def _bind(self, addresses: Sequence[str], names: Sequence[str], tls_address: str) -> None:
         for_clients, for_cluster = _connection_limits(len(addresses) + bool(self._tls and tls_address))
         for address in addresses:
             self._listen(address, None, names, for_clients)
@@ -184,15 +196,12 @@ class Server:
             if tls_address:
                 self._listen(tls_address, server_credentials(self._tls, for_clients=True), names, for_clients)
         limit_unsent_bytes(self._port_numbers)
-        for port in self._ports:
-            await port.start()
-        self._tasks.start("lost hosts", watch_connections(self._port_numbers, VANISHED_SECONDS))
 
     def _listen(
         self, address: str, credentials: grpc.ServerCredentials | None, names: Sequence[str], connections: int
     ) -> None:
         options = (*self._options, ("grpc.max_allowed_incoming_connections", connections))
-        port = grpc.aio.server(interceptors=(self._guard,), options=options, maximum_concurrent_rpcs=MAX_CALLS)
+        port = grpc.aio.server(interceptors=self._interceptors, options=options, maximum_concurrent_rpcs=MAX_CALLS)
         self.handlers.add_to(port)
         reflection.enable_server_reflection(names, port)
         try:

@@ -36,6 +36,20 @@ async def keep_pauses_short() -> None:
         gc.set_threshold(*thresholds)
 
 
+def drop_tracebacks(error: BaseException | None) -> None:
+    """Drop the traceback of this error, and those of the errors that led to it.
+
+    A traceback keeps its frames and their variables, such as a message. If one of these refers to the error, only a
+    collection frees them. It may never come, because the collector counts objects, not bytes.
+    """
+    if error is None or error.__traceback__ is None:  # an error can be its own cause, by way of a group
+        return
+    error.__traceback__ = None
+    members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()
+    for earlier in (error.__cause__, error.__context__, *members):
+        drop_tracebacks(earlier)
+
+
 def _freeze_survivors(phase: str, info: Mapping[str, int]) -> None:
     if phase == "stop" and info["generation"] == _OLDEST_GENERATION:
         gc.freeze()

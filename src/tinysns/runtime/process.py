@@ -111,7 +111,7 @@ def set_up_logging(name: str) -> None:
         level=os.environ.get("TINYSNS_LOG", "INFO"),
         format=f"%(levelname)s {name} %(name)s: %(message)s",
     )
-    # gRPC writes a traceback for each call that it cannot read, and for some clients that disconnect.
+    # gRPC writes a traceback for each unexpected error of a handler, which a client may be able to repeat.
     grpc_log = logging.getLogger("grpc._cython.cygrpc")
     grpc_log.addFilter(LogLimit(grpc_log))
 

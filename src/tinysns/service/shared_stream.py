@@ -16,8 +16,9 @@ from tinysns.domain import pace
 from tinysns.replication.interface import NotServing
 from tinysns.rpc.callers import MAX_REQUEST_BYTES
 from tinysns.rpc.failures import CallFailed
-from tinysns.rpc.raw import Context, parse, receive, receive_first, send
+from tinysns.rpc.raw import Context, parse, receive, receive_first
 from tinysns.runtime.alarm import Alarm
+from tinysns.runtime.garbage import drop_tracebacks
 from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import failed
 from tinysns.service.feed import Feed, Timelines
@@ -54,7 +55,8 @@ class SharedStream:
             await asyncio.gather(reading, return_exceptions=True)
 
     async def _write(self) -> None:
-        while (message := await self._next_message()) is not None and await send(self._context, message):
+        while (message := await self._next_message()) is not None:
+            await self._context.write(message)
             del message  # an idle stream must not keep it
 
     async def _next_message(self) -> bytes | None:
@@ -121,7 +123,8 @@ class SharedStream:
             request = parse(TimelineRequest, raw)
             self._feed.open(number, request, proof_of(self._context, request.token))
         except CallFailed as e:  # wait, so that refusals cannot pile up for a client that does not read
-            self._feed.put(number, Ended(e.with_traceback(None)))
+            drop_tracebacks(e)
+            self._feed.put(number, Ended(e))
             self._end_sent.clear()
             await self._end_sent.wait()
             return

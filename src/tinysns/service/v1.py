@@ -12,7 +12,7 @@ import grpc
 from tinysns.replication.interface import Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.rpc.failures import unknown_user
-from tinysns.rpc.raw import Context, parse, send
+from tinysns.rpc.raw import Context, parse
 from tinysns.service import pages
 from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import errors_answered, joined_if_fitting, time_limit
@@ -57,7 +57,8 @@ class SnsService:
         request = parse(sns_pb2.TimelineRequest, raw)
         with self._timelines.feed(self._hold_seconds if context.time_remaining() is None else None) as feed:
             feed.open(0, request, proof_of(context, request.token))
-            while (message := await _next_posts(feed, context)) is not None and await send(context, message):
+            while (message := await _next_posts(feed, context)) is not None:
+                await context.write(message)
                 del message  # an idle stream must not keep it
 
     async def timelines(self, _: object, context: Context) -> None:

@@ -29,6 +29,7 @@ from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse, receive, receive_first
 from tinysns.rpc.tls import OPERATOR, holder
+from tinysns.runtime.garbage import drop_tracebacks
 from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import overloaded, time_limit, timed_out
 from tinysns.service.fanout import Hub
@@ -147,6 +148,7 @@ class WriteStream:
             answer = self._submitter.submit(command_from_wire(message))
         except (Refused, NotServing) as e:
             answer = self._loop.create_future()
+            drop_tracebacks(e)
             answer.set_exception(e)
         return answer
 

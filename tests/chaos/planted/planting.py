@@ -28,7 +28,7 @@ _PATHS = (Path(__file__).with_name("site"), Path(__file__).parents[3])
 class Bug:
     """`wrong` gets the real method, and then the arguments of the call."""
 
-    kind: str  # of the processes that have it: "master", "slave" or "router"
+    kind: str  # of the processes that have it: "master", "slave", "router" or "all"
     method: str  # "module:Class.method". Only servers import it, so quick tests need no compiled member
     wrong: Callable[..., Any]
 
@@ -39,7 +39,7 @@ def bug(kind: str, method: str) -> Callable[[Callable[..., Any]], Bug]:
 
 
 @contextmanager
-def cluster_with(bugs: Sequence[Bug], folder: Path, hosts: int = 3) -> Iterator["LocalCluster"]:
+def cluster_with(bugs: Sequence[Bug], folder: Path, hosts: int = 3, **options: Any) -> Iterator["LocalCluster"]:
     """Provide a cluster that is ready for clients, and whose servers have these bugs."""
     from unittest.mock import patch  # servers import this module, and must start quickly
 
@@ -50,7 +50,7 @@ def cluster_with(bugs: Sequence[Bug], folder: Path, hosts: int = 3) -> Iterator[
         "PYTHONPATH": os.pathsep.join(filter(None, (*map(str, _PATHS), os.environ.get("PYTHONPATH")))),
     }
     with patch.dict(os.environ, variables):
-        cluster = LocalCluster(folder, hosts)  # it copies the environment
+        cluster = LocalCluster(folder, hosts, **options)  # it copies the environment
     with cluster:
         cluster.start()
         asyncio.run(cluster.ready())
@@ -62,7 +62,7 @@ def plant(kind: str) -> None:
     with _starts_file(kind).open("a") as starts:
         starts.write(f"{os.getpid()}\n")
     for one in map(pkgutil.resolve_name, os.environ[_VARIABLE].split()):
-        if one.kind == kind:
+        if one.kind in (kind, "all"):
             _replace(one)
 
 
