@@ -20,6 +20,28 @@ from tinysns.client._links.timeout import in_crowd
 from tinysns.runtime.alarm import Alarm
 from tinysns.runtime.tasks import Tasks
 
+_LATE_SHARE = 0.25  # of a timeout: a process that notices its end so much later was busy or paused
+
+
+async def excuse_own_delay(
+    channel: grpc.aio.Channel, answered: asyncio.Future[None], due: float, timeout_seconds: float
+) -> None:
+    """Wait for an answer that only this process may have delayed. Call this after a timeout that has ended at `due`.
+
+    A busy or paused process may have sent its request late, so it waits for one more timeout. It does that only once,
+    because a busy program is late every time.
+    """
+    await _take_earlier_events(channel)
+    if not answered.done() and asyncio.get_running_loop().time() - due >= _LATE_SHARE * timeout_seconds:
+        await asyncio.wait((answered,), timeout=timeout_seconds)
+        if not answered.done():
+            await _take_earlier_events(channel)
+
+
+async def _take_earlier_events(channel: grpc.aio.Channel) -> None:
+    """This call needs no server, but gRPC completes it only after all events that came before."""
+    await channel.wait_for_state_change(grpc.ChannelConnectivity.SHUTDOWN)
+
 
 class Watchdog:
     """Watches one connection, until `close`.
@@ -133,10 +155,8 @@ class Watchdog:
             await asyncio.wait((asking,), timeout=began + seconds - self._alarm.now())
             if asking.done():
                 return False
-        # If this process is late or busy itself, the answer may be waiting for it. The next line needs no server, but
-        # gRPC completes it only after all events that came before.
-        await self._channel.wait_for_state_change(grpc.ChannelConnectivity.SHUTDOWN)
-        return not asking.done() and self.answers == answers and self._alarm.now() - began < 1.25 * seconds
+        await excuse_own_delay(self._channel, asking, began + seconds, seconds)
+        return not asking.done() and self.answers == answers
 
     async def _ask_once(self) -> None:
         with contextlib.suppress(grpc.aio.AioRpcError):  # a reply, or a lost connection that its owner notices as well

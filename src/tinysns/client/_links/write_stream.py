@@ -4,6 +4,7 @@ A gRPC message costs more than the write in it. So writes that wait at the same 
 take turns with one write each. No write is delayed for that. The master answers in the order of the writes.
 """
 
+import asyncio
 from collections import OrderedDict, deque
 from dataclasses import dataclass
 from typing import Protocol
@@ -13,6 +14,7 @@ import grpc
 from tinysns.client._links import timing
 from tinysns.client._links.stream import Failure, LinkLost, OpenAgain, Stream
 from tinysns.client._links.timeout import in_crowd
+from tinysns.client._links.watchdog import excuse_own_delay
 from tinysns.domain import pace
 from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
@@ -74,6 +76,7 @@ class WriteStream(Stream[Commands, Answers]):
         super().__init__(calls.writes(channel)(metadata=bearer(token)), tasks, "writes")
         self.rejects_tokens = False
         """Whether the stream has ended because the master runs release 0.3.0, which takes tokens only as metadata."""
+        self._channel = channel
         self._token = token
         self._link = link
         self._ready = OrderedDict[Writer, None]()
@@ -81,6 +84,7 @@ class WriteStream(Stream[Commands, Answers]):
         self._taken = deque[tuple[Writer, int, Command]]()  # from its writer, but too long for the last message
         self._alarm = Alarm(self._on_due)
         self._progress_at = 0.0
+        self._reprieve: asyncio.Future[None] | None = None  # its result stops `_end_late`
 
     @property
     def is_busy(self) -> bool:
@@ -140,6 +144,7 @@ class WriteStream(Stream[Commands, Answers]):
         self._note_progress()
 
     def _note_progress(self) -> None:
+        self._stop_ending()
         if not self.over:
             self._progress_at = self._alarm.now()
             self._alarm.set(self._link.timeout_seconds() if self._unanswered else timing.IDLE_STREAM_SECONDS)
@@ -153,10 +158,23 @@ class WriteStream(Stream[Commands, Answers]):
             seconds = in_crowd(seconds, pace.crowd_seconds(len({writer for writer, _, _ in self._unanswered})))
         if (left_seconds := self._progress_at + seconds - self._alarm.now()) > 0:
             return self._alarm.set(left_seconds)
-        self._link.on_writes_late()
-        self.end(LinkLost("does not answer"))
+        self._reprieve = asyncio.get_running_loop().create_future()
+        self._tasks.start("end late writes", self._end_late(self._reprieve, self._progress_at + seconds, seconds))
+
+    async def _end_late(self, reprieve: asyncio.Future[None], due: float, timeout_seconds: float) -> None:
+        if not reprieve.done():  # otherwise, the channel may be closed
+            await excuse_own_delay(self._channel, reprieve, due, timeout_seconds)
+        if not reprieve.done():
+            self._link.on_writes_late()
+            self.end(LinkLost("does not answer"))
+
+    def _stop_ending(self) -> None:
+        if self._reprieve is not None:
+            self._reprieve.set_result(None)
+            self._reprieve = None
 
     def _ended(self, error: Failure) -> None:
+        self._stop_ending()
         self._alarm.close()
         self.rejects_tokens = isinstance(error, grpc.aio.AioRpcError) and info(error)[0] == "COMMAND_COUNT"
         self._link.on_writes_ended(self._token)

@@ -1,0 +1,130 @@
+"""A busy or paused program leaves a silent master, and no healthy one."""
+
+import asyncio
+import math
+import time
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager, closing
+from unittest.mock import Mock
+
+import pytest
+
+from tests.client.double import Cluster, Context, Master
+from tinysns.client import Client, Limits
+from tinysns.client._links.watchdog import Watchdog
+from tinysns.client._links.write_stream import WriteStream
+from tinysns.domain.writes import Follow, Login, Post
+from tinysns.runtime.tasks import Tasks, cancel
+from tinysns.wire.v1 import sns_pb2
+
+TIMEOUT_SECONDS = 0.2
+ANSWER_TURNS = 6  # of the event loop: gRPC needs so many to open a call, and to pass on a prompt answer
+MAX_TURNS = 25
+each_load = pytest.mark.parametrize("turn_seconds", [0.033, 0.1, 1.0, 60.0])
+
+
+@asynccontextmanager
+async def in_each_turn(compute: Callable[[], None]) -> AsyncIterator[None]:
+    async def run() -> None:
+        while True:
+            compute()
+            await asyncio.sleep(0)
+
+    task = asyncio.create_task(run())
+    try:
+        yield
+    finally:
+        await cancel(task)
+
+
+async def turns(count: int) -> None:
+    for _ in range(count):
+        await asyncio.sleep(0)
+
+
+@pytest.fixture
+async def tasks(turn_seconds: float, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Tasks]:
+    """The tasks of a busy program. Only its turns advance the clock, so the load of the machine changes nothing."""
+    loop, crashes = asyncio.get_running_loop(), list[BaseException]()
+    now, tasks = loop.time(), Tasks(crashes.append)
+
+    def compute() -> None:
+        nonlocal now
+        now += turn_seconds
+
+    monkeypatch.setattr(loop, "time", lambda: now)
+    async with in_each_turn(compute):
+        yield tasks
+        await tasks.stop()
+    assert not crashes
+
+
+class Call:
+    """A stream of writes that answers the first one after so many turns."""
+
+    def __init__(self, answer_turns: int) -> None:
+        self._answer_turns = answer_turns
+
+    async def write(self, _: sns_pb2.Commands) -> None: ...
+
+    def cancel(self) -> None: ...
+
+    async def __aiter__(self) -> AsyncIterator[sns_pb2.Answers]:
+        await turns(self._answer_turns)
+        yield sns_pb2.Answers(answers=[sns_pb2.Answer(number=1)])
+        await asyncio.Event().wait()
+
+
+def channel(call: Call | None = None) -> Mock:
+    return Mock(wait_for_state_change=lambda _: turns(2), stream_stream=lambda *_, **__: lambda **_: call)
+
+
+@each_load
+@pytest.mark.parametrize("is_silent", [True, False])
+async def test_a_probe_of_a_busy_program_fails_only_if_the_server_is_silent(tasks: Tasks, is_silent: bool) -> None:
+    on_silence, answer_turns = Mock(), 2 * MAX_TURNS if is_silent else ANSWER_TURNS
+    watchdog = Watchdog(channel(), tasks, lambda: turns(answer_turns), on_silence, 1, lambda: TIMEOUT_SECONDS, float)
+    with closing(watchdog):
+        watchdog.probe()
+        await turns(MAX_TURNS)
+    assert on_silence.called == is_silent
+
+
+@each_load
+@pytest.mark.parametrize("is_silent", [True, False])
+async def test_a_write_of_a_busy_program_is_late_only_if_the_master_is_silent(tasks: Tasks, is_silent: bool) -> None:
+    link = Mock(timeout_seconds=lambda: TIMEOUT_SECONDS)
+    writer = Mock(token="", is_one_of_many=False, can_wait=False)
+    writer.next_command.side_effect = [sns_pb2.Command(number=1), None]
+    WriteStream(channel(Call(2 * MAX_TURNS if is_silent else ANSWER_TURNS)), tasks, "", link).wake(writer)
+    await turns(MAX_TURNS)
+    assert (link.on_writes_late.called, writer.on_answer.called) == (is_silent, not is_silent)
+
+
+@pytest.mark.seconds
+async def test_the_timeline_of_a_busy_program_leaves_a_master_that_hangs(cluster: Cluster, client: Client) -> None:
+    cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
+    async with client.timeline("bob") as timeline, in_each_turn(lambda: time.sleep(0.033)):
+        cluster.leader.hang()
+        cluster.write(Post("ada", ("after",)))
+        assert await timeline.get(60)
+
+
+async def test_a_program_that_is_paused_during_a_write_sends_it_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    loop, serve = asyncio.get_running_loop(), Master.Writes
+    clock, paused_seconds = loop.time, 0
+
+    async def pause_and_serve(master: Master, requests: object, context: Context) -> None:
+        nonlocal paused_seconds
+        paused_seconds = 3600
+        await turns(ANSWER_TURNS)
+        await serve(master, requests, context)
+
+    monkeypatch.setattr(loop, "time", lambda: clock() + paused_seconds)
+    monkeypatch.setattr(Master, "Writes", pause_and_serve)
+    limits = Limits(deadline_seconds=math.inf, try_seconds=120.0, connect_seconds=60.0)
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits) as client:
+        await cluster.met_by(client)
+        await client.session().login("ada")
+        assert [master.streams for master in cluster.masters] == [1, 0, 0]
+        assert not any(link.problem for link in client._masters.connected())
