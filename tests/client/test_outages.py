@@ -6,14 +6,16 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from tests.client.conftest import patient
-from tests.client.double import Cluster
+from tests.client.conftest import PATIENT, patient
+from tests.client.double import Cluster, Context, Master
 from tests.waiting import until
 from tinysns.client import Client, Indefinite, Session
+from tinysns.client._links import link as link_module
 from tinysns.client._links import timing
 from tinysns.client._links.link import State
 from tinysns.client._links.pauses import Work
 from tinysns.domain.writes import Follow, Login, Post
+from tinysns.wire.v1.sns_pb2 import UserPage, UsersRequest
 
 MANY = 30
 
@@ -113,6 +115,34 @@ async def test_timelines_leave_a_cut_off_master_that_sends_heartbeats(
         else:
             cluster.elect()
         assert (await timeline.get(60)).text == "during the cut"
+
+
+async def test_a_timeline_leaves_a_deposed_leader_whose_earlier_answer_to_a_probe_arrives_late(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    serve, is_delayed, arrives = Master.GetUsers, asyncio.Event(), asyncio.Event()
+
+    async def delay_answer(master: Master, request: UsersRequest, context: Context) -> UserPage:
+        answer = await serve(master, request, context)
+        is_delayed.set()
+        await arrives.wait()
+        return answer
+
+    monkeypatch.setattr(Master, "GetUsers", delay_answer)
+    monkeypatch.setattr(link_module, "MASTER_HEARTBEAT_SECONDS", 3600.0)  # a late heartbeat would cause another probe
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
+        await cluster.met_by(client)
+        cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
+        async with client.timeline("bob") as timeline:
+            client._masters.connected()[0].probe()
+            await is_delayed.wait()
+            cluster.leader.refusing = "no contact with a leader"
+            cluster.elect()
+            await until(lambda: client.route.term == cluster.term)
+            arrives.set()
+            await until(lambda: cluster.leader.shared_timelines)
+            cluster.write(Post("ada", ("during the cut",)))
+            assert (await timeline.get(60)).text == "during the cut"
 
 
 async def test_nothing_moves_while_no_master_answers(

@@ -67,10 +67,11 @@ class Watchdog:
         self._heartbeat_seconds = heartbeat_seconds
         self._timeout_seconds = timeout_seconds
         self._crowd_seconds = crowd_seconds
-        self._alarm = Alarm(self.probe)
+        self._alarm = Alarm(self._start_check)
         self._heartbeat_due = self._answer_due = math.inf
         self._call_seconds = math.inf  # the time for the answer to a call
         self._checking: asyncio.Task[None] | None = None
+        self._needs_next_probe = False
         self._closed = False
         self.answers = 0
 
@@ -106,13 +107,13 @@ class Watchdog:
         self._plan()
 
     def probe(self) -> None:
-        """Send a probe, unless one is on its way."""
-        if self._checking is None and not self._closed:
-            self._checking = self._tasks.start("probe", self._check())
+        """Send a probe. If one is on its way, send the next after it: its answer may be older than this call."""
+        self._needs_next_probe = True
+        self._start_check()
 
     async def probed(self) -> None:
-        """Call `probe`, and wait for the end of that probe."""
-        self.probe()
+        """Wait for the end of a probe. Send one, unless one is on its way."""
+        self._start_check()
         if self._checking is not None:
             await asyncio.wait((self._checking,))
 
@@ -133,7 +134,12 @@ class Watchdog:
         else:
             self._alarm.set(due - self._alarm.now())
 
+    def _start_check(self) -> None:
+        if self._checking is None and not self._closed:
+            self._checking = self._tasks.start("probe", self._check())
+
     async def _check(self) -> None:
+        self._needs_next_probe = False
         asking = self._tasks.start("wait for the answer to a probe", self._ask_once())
         try:
             while not asking.done():
@@ -143,6 +149,8 @@ class Watchdog:
             asking.cancel()
             self._checking = None
         self.note_message()
+        if self._needs_next_probe:
+            self._start_check()
 
     async def _is_silent(self, asking: asyncio.Task[None]) -> bool:
         """Wait for one timeout, or for the end of the probe."""
