@@ -12,8 +12,10 @@ from tests.waiting import until
 from tinysns.client import Client, Indefinite, Session
 from tinysns.client._links import link as link_module
 from tinysns.client._links import timing
+from tinysns.client._links.backoff import Backoff
 from tinysns.client._links.link import State
 from tinysns.client._links.pauses import Work
+from tinysns.client._writes.sender import Sender
 from tinysns.domain.writes import Follow, Login, Post
 from tinysns.wire.v1.sns_pb2 import UserPage, UsersRequest
 
@@ -35,7 +37,7 @@ async def some_probes(cluster: Cluster) -> None:
 
 
 async def fail_after_sending(cluster: Cluster, client: Client, sessions: list[Session]) -> None:
-    """Let a post of each session fail in an outage, and end the outage."""
+    """Start an outage, and let a post of each session fail in it."""
     refuse(cluster)
     answers = [session.submit(Post("ada", ("failed",))) for session in sessions]
     await all_links_fail(client)
@@ -43,17 +45,59 @@ async def fail_after_sending(cluster: Cluster, client: Client, sessions: list[Se
         session._expire(*session._outbox._on_the_way.values())
         assert isinstance(answer.exception(), Indefinite)
     await some_probes(cluster)
-    refuse(cluster, "")
-    await client.list("ada")
+
+
+def count_senders(client: Client) -> int:
+    gc.collect()
+    return sum(type(found) is Sender and found._masters is client._masters for found in gc.get_objects())
 
 
 @patient
-async def test_failed_writes_cause_no_work_and_keep_no_session(cluster: Cluster, client: Client) -> None:
+async def test_failed_writes_cause_no_work_until_a_master_serves(cluster: Cluster, client: Client) -> None:
     await client.session().login("ada")
     await fail_after_sending(cluster, client, [client.session() for _ in range(MANY)])
+    streams = [master.streams for master in cluster.masters]
+    await some_probes(cluster)
+    assert [master.streams for master in cluster.masters] == streams
+    assert sum(task.get_name() == "wait for a link" for task in asyncio.all_tasks()) <= 1
     await until(lambda: gc.collect() >= 0 and not len(client._sessions))
-    await client.session().post("ada", "other")
-    assert cluster.posted == ["other"]
+    refuse(cluster, "")
+    await until(lambda: len(cluster.posted) == MANY)
+    await until(lambda: not count_senders(client))
+    assert cluster.posted == ["failed"] * MANY
+
+
+@patient
+async def test_a_failed_write_goes_out_when_its_masters_are_back(cluster: Cluster, client: Client) -> None:
+    session = client.session()
+    await session.login("ada")
+    await fail_after_sending(cluster, client, [session])
+    await cluster.kill_masters()
+    await until(lambda: not client.connected)
+    refuse(cluster, "")
+    await cluster.masters[2].start()
+    await until(lambda: cluster.posted == ["failed"])
+
+
+@patient
+async def test_a_closed_session_sends_nothing_again_and_passes_its_turn_on(cluster: Cluster, client: Client) -> None:
+    await client.session().login("ada")
+    sessions = [client.session() for _ in range(3)]
+    await fail_after_sending(cluster, client, sessions)
+    for session in sessions[:2]:
+        await session.close()
+    refuse(cluster, "")
+    await until(lambda: cluster.posted)
+    await sessions[2].post("ada", "next")
+    assert cluster.posted == ["failed", "next"]
+
+
+@patient
+async def test_a_closed_client_keeps_no_failed_write(cluster: Cluster, client: Client) -> None:
+    await fail_after_sending(cluster, client, [client.session() for _ in range(3)])
+    await until(lambda: gc.collect() >= 0 and not len(client._sessions))
+    await client.close()
+    await until(lambda: not count_senders(client))
 
 
 @patient
@@ -63,8 +107,25 @@ async def test_a_failed_write_goes_out_before_the_next_one(cluster: Cluster, cli
     await session.login("ada")
     await fail_after_sending(cluster, client, [session])
     assert cluster.posted == []
+    refuse(cluster, "")
     await session.post("ada", "next")
     assert cluster.posted == ["failed", "next"]
+
+
+@patient
+@pytest.mark.parametrize("writing", [0, 1], ids=["it has its turn", "it is in line"])
+async def test_a_new_write_does_not_wait_behind_failed_ones_for_the_long_pause_of_a_crowd(
+    cluster: Cluster, client: Client, monkeypatch: pytest.MonkeyPatch, writing: int
+) -> None:
+    await client.session().login("ada")
+    sessions = [client.session(), client.session()]
+    await fail_after_sending(cluster, client, sessions)
+    pauses = list[Backoff]()
+    monkeypatch.setattr(Backoff, "failed", lambda backoff, _=0.0: pauses.append(backoff) or 3600.0)
+    await until(lambda: len(pauses) >= len(cluster.masters))
+    refuse(cluster, "")
+    await sessions[writing].post("ada", "next")
+    await until(lambda: sorted(cluster.posted) == ["failed", "failed", "next"])
 
 
 @patient

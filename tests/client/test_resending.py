@@ -7,8 +7,13 @@ from grpc import StatusCode
 
 from tests.client.conftest import PATIENT, patient
 from tests.client.double import Cluster, Context, Master
+from tests.waiting import until
 from tinysns.client import Client, Indefinite, Session
-from tinysns.domain.writes import Login
+from tinysns.client._links import timing
+from tinysns.client._links.link import Link
+from tinysns.domain.writes import Login, Post
+from tinysns.runtime.tasks import cancel
+from tinysns.wire.v1.sns_pb2 import DONE, Answer, Command
 
 
 @patient
@@ -50,3 +55,89 @@ async def test_post_all_fails_indefinitely_if_posts_after_a_refused_one_took_eff
     with pytest.raises(Indefinite) as raised:
         await session.post_all("ada", map(str, range(200)))
     assert (raised.value.posted, cluster.posted[-1]) == (0, "199")
+
+
+async def abandon_posts(sessions: list[Session]) -> None:
+    answers = [session.submit(Post("ada", ("abandoned",))) for session in sessions]
+    await until(lambda: all(session._outbox.on_the_way for session in sessions))
+    for answer in answers:
+        answer.cancel()
+
+
+def shorten_timeout_of_writes(cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let writes be late soon on the masters that commit nothing. Probes keep their long timeout."""
+    slow = [master.address for master in cluster.masters if not master.takes_writes.is_set()]
+    monkeypatch.setattr(Link, "timeout_seconds", lambda link: 0.02 if link.address in slow else PATIENT.try_seconds)
+    monkeypatch.setattr("tinysns.client._links.watchdog.in_crowd", lambda *_: PATIENT.try_seconds)
+    monkeypatch.setattr(timing, "KEPT_WRITES_SECONDS", 0.02)
+    session._sender._stream._note_progress()
+
+
+@patient
+async def test_an_abandoned_write_leaves_a_master_that_alone_is_slow(
+    cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster.leader.takes_writes.clear()
+    await abandon_posts([session])
+    shorten_timeout_of_writes(cluster, session, monkeypatch)
+    await until(lambda: cluster.posted == ["abandoned"])
+
+
+@patient
+@pytest.mark.parametrize("end", ["the masters recover", "a caller comes"])
+async def test_abandoned_writes_are_not_sent_again_and_again_to_slow_masters(
+    cluster: Cluster, client: Client, session: Session, monkeypatch: pytest.MonkeyPatch, end: str
+) -> None:
+    for master in cluster.masters:
+        master.takes_writes.clear()
+    sessions = [client.session() for _ in range(10)]
+    await abandon_posts(sessions)
+    shorten_timeout_of_writes(cluster, session, monkeypatch)
+    await until(lambda: sum(master.probes for master in cluster.masters) >= 20)
+    tries = sorted(item.tries for one in sessions for item in one._outbox._on_the_way.values())
+    assert tries[:-1] == [1] * 9
+    assert tries[-1] <= len(cluster.masters) + 1
+
+    if end == "a caller comes":
+        (stream,) = (one._sender._stream for one in sessions if one._sender.can_wait)
+        stream._alarm.set(3600)
+        sessions[0].submit(Login("ada"))
+        await until(lambda: stream.over)
+    monkeypatch.undo()
+    for master in cluster.masters:
+        master.takes_writes.set()
+    await until(lambda: cluster.posted == ["abandoned"] * 10)
+
+
+@patient
+async def test_one_session_tries_for_all_while_the_masters_are_overloaded(
+    cluster: Cluster, client: Client, session: Session
+) -> None:
+    cluster.leader.takes_writes.clear()
+    sessions = [client.session() for _ in range(10)]
+    await abandon_posts(sessions)
+    cluster.faults = {"be full": 1.0}
+    cluster.leader.takes_writes.set()
+    await until(lambda: sum(master.streams for master in cluster.masters) >= 4)
+    assert sum(item.tries > 1 for one in sessions for item in one._outbox._on_the_way.values()) == 1
+    cluster.faults = {}
+    await until(lambda: cluster.posted == ["abandoned"] * 10)
+
+
+@patient
+async def test_an_abandoned_sign_up_is_completed(
+    cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    applied, apply = list[Command](), cluster.model.apply
+
+    def note(command: Command) -> Answer:
+        applied.append(command)
+        return apply(command) if command.HasField("login") else Answer(number=command.number, outcome=DONE)
+
+    monkeypatch.setattr(cluster.model, "apply", note)
+    cluster.leader.takes_writes.clear()
+    signing_up = asyncio.create_task(session.register("bob", "token", new=True))
+    await until(lambda: session._outbox.on_the_way)
+    await cancel(signing_up)
+    cluster.leader.takes_writes.set()
+    await until(lambda: applied and applied[-1].HasField("register"))

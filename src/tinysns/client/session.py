@@ -220,8 +220,8 @@ class Session:
             answers.append(session.submit(Post("ada", texts)))
 
         The future returns an Answer, whose outcome may be an error such as UNKNOWN_USER, or raises SnsError. At the
-        deadline (default: `Limits.deadline_seconds`), it raises Indefinite if the write was sent. The session sends
-        such a write again only before its next one.
+        deadline (default: `Limits.deadline_seconds`), it raises Indefinite if the write was sent. Until the session
+        is closed, it sends such a write again as soon as a master serves, and at the latest before its next write.
 
         This write can overtake calls that wait behind `post_all`, a deletion or a post with a key. Await those first.
 
@@ -266,7 +266,7 @@ class Session:
         await asyncio.sleep(0)  # the callbacks of the last answers run first: callers count answers there
 
     async def close(self) -> None:
-        """Close the session. Unanswered writes fail; await `drain` first to prevent that."""
+        """Close the session. Unanswered writes fail, and are not sent again; await `drain` first to prevent that."""
         self.fail("the session was closed before the answer")
         if self._sender.task is not None:
             await asyncio.gather(self._sender.task, return_exceptions=True)

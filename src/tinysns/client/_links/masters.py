@@ -24,6 +24,7 @@ from tinysns.client._links.backoff import Backoff, turn_in_crowd
 from tinysns.client._links.choosing import LINKS, Choice
 from tinysns.client._links.link import Link, State
 from tinysns.client._links.pauses import Work
+from tinysns.client._links.resends import Resends
 from tinysns.client._links.routes import Route
 from tinysns.client._links.timeout import Timeout, in_crowd
 from tinysns.client.errors import Definite
@@ -80,6 +81,7 @@ class Masters:
         self._queues = WeakValueDictionary[tuple[Work, frozenset[str]], OrderedDict[asyncio.Event, None]]()
         self._choice = Choice()
         self._mover = spreading.Mover(self._choice, self.connected, self._homes)
+        self.resends = Resends()
         self.log_index = 0
         """Highest log index seen in routes and answers; 0 if none yet."""
         self.resuming = WeakSet[Waiting]()
@@ -110,6 +112,7 @@ class Masters:
         """Make pending and later waits for a link raise Definite with this sentence, and end all links."""
         self._phase = Phase.CLOSED
         self._why_closed = sentence
+        self.resends.close()
         for link in tuple(self._links.values()):
             link.close()
         self.notify()
@@ -162,6 +165,17 @@ class Masters:
             if self.route.readers:
                 await self._connect_to_wanted(self.timeout.seconds)
         return await self._wait_for_link(Work.WRITE, waiting)
+
+    async def pick_for_resending(self) -> Link:
+        """Return the link for abandoned writes (resends.py). They join no queue, so a new call there still probes."""
+        while (link := self.link_for_writes(None)) is None:
+            is_overloaded = self._is_overloaded(Work.WRITE)
+            was_connecting = self._is_connecting(())
+            if not is_overloaded:
+                self._dial_another()
+            needs_timer = is_overloaded or was_connecting or self._is_connecting(())  # they can end without an event
+            await self.changed(self._timeout_seconds if needs_timer else None)
+        return link
 
     async def pick_for_read(self, work: Work, waiting: Waiting) -> Link:
         await self._reach_homes(work)

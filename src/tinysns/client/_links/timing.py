@@ -21,6 +21,7 @@ PREFERRED_MASTER_SECONDS = 0.02  # how long a new client waits for the preferred
 SILENT_LINK_SECONDS = 2.0  # a connection is replaced if it stays silent for so long after the timeout of a probe
 IDLE_LINK_SECONDS = 10.0  # a third link is closed after so long without calls
 IDLE_STREAM_SECONDS = 10.0  # without writes, their stream is closed: it takes 30 KiB on each side, and opens in 1 ms
+KEPT_WRITES_SECONDS = 10.0  # between two probes of a slow master that has only abandoned writes (resends.py)
 AVOID_SECONDS = 10.0  # for so long, work prefers other masters to one that has failed it, unless the term changes
 
 # -- routers -----------------------------------------------------------------------------------------------------------

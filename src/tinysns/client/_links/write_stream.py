@@ -37,6 +37,10 @@ class Writer(Protocol):
     attempt: int
     """It changes when the session sends its writes again. Answers to an earlier attempt are dropped."""
 
+    @property
+    def can_wait(self) -> bool:
+        """Whether its writes should stay on this stream, however late their answers are."""
+
     def next_command(self, stream: "WriteStream") -> Command | None: ...
 
     def on_answer(self, answer: Answer) -> None: ...
@@ -67,7 +71,7 @@ class _Message:
 
 
 class WriteStream(Stream[Commands, Answers]):
-    """It ends if an answer is late, and after some time without writes.
+    """It ends if an answer is late for a writer that cannot wait, and after some time without writes.
 
     `token`: the stream's metadata. Other tokens travel in the messages.
     """
@@ -84,6 +88,7 @@ class WriteStream(Stream[Commands, Answers]):
         self._taken = deque[tuple[Writer, int, Command]]()  # from its writer, but too long for the last message
         self._alarm = Alarm(self._on_due)
         self._progress_at = 0.0
+        self._keeps_late_writes = False  # because all their writers can wait
         self._reprieve: asyncio.Future[None] | None = None  # its result stops `_end_late`
 
     @property
@@ -98,6 +103,8 @@ class WriteStream(Stream[Commands, Answers]):
     def wake(self, writer: Writer) -> None:
         """Take commands from this writer, until it has none."""
         self._ready[writer] = None
+        if self._keeps_late_writes:
+            self._note_progress()
         self._send_soon()
 
     def _next_message(self) -> Commands | None:
@@ -145,6 +152,7 @@ class WriteStream(Stream[Commands, Answers]):
 
     def _note_progress(self) -> None:
         self._stop_ending()
+        self._keeps_late_writes = False
         if not self.over:
             self._progress_at = self._alarm.now()
             self._alarm.set(self._link.timeout_seconds() if self._unanswered else timing.IDLE_STREAM_SECONDS)
@@ -153,6 +161,9 @@ class WriteStream(Stream[Commands, Answers]):
         if not self._unanswered:
             return self._note_progress() if self.is_busy else self.end(LinkLost("is not used"))
         self._link.probe()
+        self._keeps_late_writes = all(writer.can_wait for writer in self._writers())
+        if self._keeps_late_writes:
+            return self._alarm.set(timing.KEPT_WRITES_SECONDS)
         seconds = self._link.timeout_seconds()
         if self._unanswered[0][0].is_one_of_many:  # retries would only add to the writes of the others
             seconds = in_crowd(seconds, pace.crowd_seconds(len({writer for writer, _, _ in self._unanswered})))
@@ -173,12 +184,15 @@ class WriteStream(Stream[Commands, Answers]):
             self._reprieve.set_result(None)
             self._reprieve = None
 
+    def _writers(self) -> list[Writer]:
+        return list(dict.fromkeys([*(writer for writer, _, _ in (*self._unanswered, *self._taken)), *self._ready]))
+
     def _ended(self, error: Failure) -> None:
         self._stop_ending()
         self._alarm.close()
         self.rejects_tokens = isinstance(error, grpc.aio.AioRpcError) and info(error)[0] == "COMMAND_COUNT"
         self._link.on_writes_ended(self._token)
-        writers = dict.fromkeys([*(writer for writer, _, _ in (*self._unanswered, *self._taken)), *self._ready])
+        writers = self._writers()
         self._unanswered.clear()
         self._taken.clear()
         self._ready.clear()

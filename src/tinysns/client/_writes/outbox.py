@@ -92,6 +92,11 @@ class Outbox:
             return False
         return any(not item.future.done() for items in (self._on_the_way.values(), self._waiting) for item in items)
 
+    @property
+    def has_begun_writes(self) -> bool:
+        """Whether a write must be sent even without a caller: one in flight, or the second one of a sign-up."""
+        return bool(self._on_the_way) or (bool(self._waiting) and self._waiting[0].is_half_done)
+
     def token_of(self, item: Item) -> str:
         """The login of a sign-up has no token. Its repetition with the new one must find the same session."""
         return "" if item.second_write else self.token

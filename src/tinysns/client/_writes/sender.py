@@ -5,19 +5,22 @@ all writes in flight, in order and with their old numbers. Two masters may so ge
 only once (outbox.py).
 
 A sender has no timer and makes no pause. Its stream ends if an answer is late, and masters.py names the next link.
+Writes in flight are also sent again if their callers have given up, but then only in their turn (resends.py).
 
     state       event                                  next state
-    RESTING     a caller writes, or waits for room     *
+    RESTING,    a caller writes, or waits for room     *
+    IN_LINE
+    IN_LINE     its turn comes                         **
     WAITING     a link takes writes                    SENDING
-    WAITING,    the last caller gives up               RESTING
-    DELETING
+    WAITING     the last caller gives up, or the       *
+                first one comes
     DELETING    the call ends                          *
     SENDING     a better link is ready                 DRAINING
     SENDING,    all writes in flight are answered,     *
     DRAINING    an answer is GAP, or the stream ends
 
-    * `_start`: RESTING if no caller waits, DELETING if a deletion is unnumbered, SENDING if a link takes writes,
-      and otherwise WAITING
+    *  `_start`: ** if a caller waits, IN_LINE if writes are abandoned, and otherwise RESTING
+    ** `on_turn`: DELETING if a deletion is unnumbered, SENDING if a link takes writes, and otherwise WAITING
 """
 
 import asyncio
@@ -42,7 +45,9 @@ from tinysns.wire.v1 import sns_pb2
 
 class State(Enum):
     RESTING = auto()
-    """No caller waits. Writes that have failed for their callers stay in flight, and go out before the next one."""
+    """No caller waits, and no write is in flight."""
+    IN_LINE = auto()
+    """No caller waits. The writes in flight wait for their turn, or go out before the next write."""
     WAITING = auto()
     """No link takes writes. A task waits for one."""
     DELETING = auto()
@@ -60,7 +65,7 @@ _WITH_A_TASK = State.WAITING, State.DELETING
 
 
 class Sender:
-    """Implements write_stream.Writer for one outbox."""
+    """Implements write_stream.Writer and resends.Resender for one outbox."""
 
     def __init__(
         self,
@@ -92,26 +97,33 @@ class Sender:
         self._stream: WriteStream | None = None  # of the last attempt
         self._again = deque[Item]()  # in flight, but not yet sent in this attempt
         self._may_have_applied = False  # whether an earlier stream may have carried the writes in flight
+        self._failed_masters = set[str]()  # their addresses, since the last answer
 
     # -- called by the session -----------------------------------------------------------------------------------------
 
     def wake(self) -> None:
         """Send the writes of the outbox, because a caller waits."""
-        if self.state is State.RESTING:
-            self._start()
-        elif self.state is State.SENDING:
+        if self.state in _ON_A_STREAM:
             assert self._stream is not None
             self._stream.wake(self)
+        elif self.state is State.RESTING or (self.state is not State.DELETING and self in self._masters.resends):
+            self._start()
 
     def note_caller_gone(self) -> None:
-        if self.state in _WITH_A_TASK and not self._has_callers:
-            self._become(State.RESTING)
+        if self.state is State.WAITING and not self._has_callers and self not in self._masters.resends:
+            self._start()
 
     def close(self) -> None:
         self._become(State.CLOSED)
-        self.link = None
+        self.link = self._stream = None
+        self._masters.resends.leave(self)
 
     # -- called by the stream ------------------------------------------------------------------------------------------
+
+    @property
+    def can_wait(self) -> bool:
+        """Abandoned writes try each link. After that, they stay with a slow master, and add nothing to its load."""
+        return self.link is not None and self.link.address in self._failed_masters and not self._has_callers
 
     def next_command(self, stream: WriteStream) -> sns_pb2.Command | None:
         if self.state is not State.SENDING or stream is not self._stream:
@@ -134,12 +146,14 @@ class Sender:
         outbox.level = answer.level
         must_send_again = outbox.answered(answer.number, results.decode_answer(answer), answer.detail)
         self.progress.set()
+        self._failed_masters.clear()
         if not outbox.on_the_way:
             self._may_have_applied = False
         if not must_send_again and outbox.awaited:
             self._waiting.begin()
         if must_send_again or not outbox.on_the_way:
             self._start()
+        self._masters.resends.note_answer()
 
     def on_end(self, stream: WriteStream, error: Failure | OpenAgain) -> None:
         if self.state not in _ON_A_STREAM or stream is not self._stream:
@@ -154,9 +168,17 @@ class Sender:
     # -- transitions ---------------------------------------------------------------------------------------------------
 
     def _start(self) -> None:
-        if not self._has_callers:
-            self._become(State.RESTING)
-        elif item := self._outbox.unnumbered:
+        if self._has_callers:
+            self._masters.resends.leave(self)
+            self.on_turn()
+        elif self._outbox.has_begun_writes:
+            self._become(State.IN_LINE)
+            self._masters.resends.ask_for_turn(self)
+        else:
+            self._become_resting()
+
+    def on_turn(self) -> None:
+        if item := self._outbox.unnumbered:
             self._become(State.DELETING)
             self.task = self._tasks.start("delete a post", self._delete(item))
         elif link := self._masters.link_for_writes(self.link):
@@ -167,7 +189,10 @@ class Sender:
             self.task = self._tasks.start("wait for a link", self._wait_for_link())
 
     async def _wait_for_link(self) -> None:
-        link = await self._masters.pick_for_writes(self._waiting)
+        masters = self._masters
+        link = await (
+            masters.pick_for_resending() if self in masters.resends else masters.pick_for_writes(self._waiting)
+        )
         if self.task is asyncio.current_task() and self.state is State.WAITING:  # a timeout can hide a cancellation
             self.task = None
             self._become_sending(link)
@@ -189,6 +214,10 @@ class Sender:
         self.link = link
         self._stream = link.writes(self.token)
         self._stream.wake(self)
+
+    def _become_resting(self) -> None:
+        self._become(State.RESTING)
+        self._masters.resends.leave(self)
 
     def _become(self, state: State) -> None:
         """End the attempt or the wait. The stream drops the answers to an attempt that has ended."""
@@ -214,12 +243,13 @@ class Sender:
         if item is None:  # the callers of the waiting writes may have given up
             self.progress.set()
             if not outbox.on_the_way:
-                self._become(State.RESTING)
+                self._become_resting()
         return item
 
     def _note_failure(self, error: Failure) -> None:
         assert self.link is not None
         self._waiting.reason = self.link.describe(error)
+        self._failed_masters.add(self.link.address)
         self.link = None
         if (refusal := too_old(error)) and not self._may_have_applied:
             self._outbox.refuse(refusal)
