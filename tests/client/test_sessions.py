@@ -202,6 +202,22 @@ async def test_an_overloaded_service_is_retried_only_after_its_delay(cluster: Cl
     assert (await answer).outcome is Outcome.DONE
 
 
+@patient
+async def test_a_new_route_does_not_end_the_pause_that_an_overloaded_master_has_set(
+    cluster: Cluster, client: Client, session: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tests.client.double.FULL_SECONDS", 3600.0)
+    cluster.faults = {"be full": 1.0}
+    answer = session.submit(Post("ada", ("too early",)))
+    await until(lambda: any(link.pauses.asked for link in client._masters.connected()))
+    cluster.faults = {}
+    cluster.elect()
+    await until(lambda: client.route.term == cluster.term)
+    await client.list("ada")  # time for a write that must not be sent
+    assert (session.master, cluster.posted) == ("", [])
+    answer.cancel()
+
+
 async def test_an_expired_session_is_replaced_if_no_write_can_be_duplicated(cluster: Cluster, session: Session) -> None:
     cluster.forgotten = set(cluster.model.sessions)
     await session.post("ada", ["under a new session"])
