@@ -5,6 +5,7 @@ import asyncio
 import pytest
 from grpc import StatusCode
 
+from tests.client.conftest import PATIENT
 from tests.client.double import Cluster, Context, Master
 from tinysns.client import Client, Definite, Indefinite, SnsError
 from tinysns.client._links import retrying
@@ -34,8 +35,22 @@ async def test_after_a_failed_try_only_a_final_refusal_is_definite(
 
     monkeypatch.setattr(Master, "DeletePost", refuse)
     monkeypatch.setattr(retrying, "_WAITING_SHARE", 0.0)
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
+    # After a timeout, the numbered write would be a further try, whose effect is unknown.
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         with pytest.raises(kind, match=str(answers[-1])):
+            await client.delete_post("ada", 1)
+
+
+async def test_a_refusal_is_indefinite_after_a_numbered_try_without_an_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def refuse(_master: Master, _request: object, context: Context) -> None:
+        await MEMBER_DOWN.end(context, definite=True)
+
+    monkeypatch.setattr(Master, "DeletePost", refuse)
+    monkeypatch.setattr(retrying, "_WAITING_SHARE", 0.0)
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
+        faults = ["lose the answer"]
+        cluster.fault = lambda: faults.pop() if faults else ""
+        with pytest.raises(Indefinite, match="an earlier try may have deleted"):
             await client.delete_post("ada", 1)
 
 
