@@ -141,3 +141,15 @@ async def test_an_abandoned_sign_up_is_completed(
     await cancel(signing_up)
     cluster.leader.takes_writes.set()
     await until(lambda: applied and applied[-1].HasField("register"))
+
+
+async def test_the_end_of_the_event_loop_sends_no_abandoned_write_again(cluster: Cluster) -> None:
+    cluster.leader.takes_writes.clear()
+    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        await cluster.met_by(client)
+        session = client.session()
+        await abandon_posts([session])
+        await until(lambda: cluster.leader.streams)
+        await cancel(*client._tasks._running)  # as `asyncio.run` does, if the program has not closed its client
+        assert [item.tries for item in session._outbox._on_the_way.values()] == [1]
+        assert "wait for a link" not in [task.get_name() for task in asyncio.all_tasks()]

@@ -81,6 +81,7 @@ class WriteStream(Stream[Commands, Answers]):
         self.rejects_tokens = False
         """Whether the stream has ended because the master runs release 0.3.0, which takes tokens only as metadata."""
         self._channel = channel
+        self._reading: asyncio.Task[None] | None = None
         self._token = token
         self._link = link
         self._ready = OrderedDict[Writer, None]()
@@ -94,6 +95,11 @@ class WriteStream(Stream[Commands, Answers]):
     @property
     def is_busy(self) -> bool:
         return bool(self._unanswered or self._taken or self._ready)
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether the client or its event loop ends. Nothing else cancels the task that reads the stream."""
+        return self._reading is not None and self._reading.cancelling() > 0
 
     @property
     def awaited_bytes(self) -> int:
@@ -139,6 +145,13 @@ class WriteStream(Stream[Commands, Answers]):
                 return True
             del self._ready[writer]
         return False
+
+    async def _read(self) -> None:
+        self._reading = asyncio.current_task()
+        try:
+            await super()._read()
+        finally:
+            self._reading = None
 
     def _received(self, message: Answers) -> None:
         if self._unanswered:

@@ -45,7 +45,7 @@ from tinysns.wire.v1 import sns_pb2
 
 class State(Enum):
     RESTING = auto()
-    """No caller waits, and no write is in flight."""
+    """No caller waits, and no write is in flight, unless the event loop ends."""
     IN_LINE = auto()
     """No caller waits. The writes in flight wait for their turn, or go out before the next write."""
     WAITING = auto()
@@ -163,7 +163,10 @@ class Sender:
         elif self.token:  # the master has rejected each message with a token
             self._outbox.take_back_try()
         self._may_have_applied = self._outbox.on_the_way > 0
-        self._start()
+        if stream.is_stopped and not self._has_callers:  # another attempt would start tasks that nothing ends
+            self._become(State.RESTING)
+        else:
+            self._start()
 
     # -- transitions ---------------------------------------------------------------------------------------------------
 
