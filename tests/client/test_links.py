@@ -1,7 +1,6 @@
 """A client keeps two links, finds others when it needs them, and leaves only masters that have stopped."""
 
 import asyncio
-import time
 from contextlib import AsyncExitStack, aclosing, suppress
 
 import pytest
@@ -162,15 +161,23 @@ async def test_an_idle_timeline_leaves_a_master_that_hangs(cluster: Cluster, cli
         assert (await anext(posts)).text == "after"
 
 
-async def test_a_client_that_was_stopped_does_not_blame_its_master(cluster: Cluster, client: Client) -> None:
+async def test_a_client_that_was_stopped_does_not_blame_its_master(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    loop = asyncio.get_running_loop()
+    clock, stopped_seconds = loop.time, 0.0
+    monkeypatch.setattr(loop, "time", lambda: clock() + stopped_seconds)
     cluster.write(Login("ada"))
-    async with aclosing(client.timeline_batches("ada", heartbeat_ms=20)) as batches:
+    async with (
+        Client(cluster.router_addresses, limits=PATIENT) as client,
+        aclosing(client.timeline_batches("ada", heartbeat_ms=20)) as batches,
+    ):
         await anext(batches)
         (link,) = (link for link in client._masters.connected() if link.timelines)
         link.probe()
         for _ in range(3):  # until the question is on its way
             await asyncio.sleep(0)
-        time.sleep(1.0)  # noqa: ASYNC251  # the client does not run: that is the test
+        stopped_seconds = 5 * PATIENT.try_seconds
         await link._watchdog.probed()
         assert link.ready
         assert not link.problem
