@@ -68,6 +68,19 @@ def test_the_holder_of_a_lock_that_blocks_a_migration_is_named(
     StateMachine.open(folder, CLUSTER).close()
 
 
+def test_the_holder_of_a_lock_that_blocks_reads_is_named(
+    machine: StateMachine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tinysns.storage.recovery.connect", partial(connect, busy_seconds=0.05))
+    Log(machine).login("ann")
+    machine.close()
+    with (
+        somebody(machine.database(), "PRAGMA locking_mode = EXCLUSIVE", "DELETE FROM users") as pid,
+        pytest.raises(StateLocked, match=rf"\(pid {pid}\) holds a lock on the state"),
+    ):
+        StateMachine.open(machine.database().parents[1], CLUSTER)
+
+
 async def test_a_master_reports_a_locked_state_and_continues_afterwards(tmp_path: Path) -> None:
     async with running(tmp_path, 1) as cluster:
         leader = await cluster.settled()

@@ -25,6 +25,7 @@ from tinysns.runtime.settings import MasterSettings
 from tinysns.storage import backups
 from tinysns.storage.disk import replace_durably, sync_folder
 from tinysns.storage.layout import database_in_force
+from tinysns.storage.recovery import checked_log
 from tinysns.storage.schema import StateError, connect, read_applied_index
 
 
@@ -88,7 +89,7 @@ def _extent(folder: Path) -> tuple[int, int]:
         path = database_in_force(folder)
         if path is None:
             return 0, 0
-        with closing(connect(path, read_only=True)) as database:
+        with checked_log(path), closing(connect(path, read_only=True)) as database:
             (users,) = database.execute("SELECT count(*) FROM users").fetchone()
             return int(users), read_applied_index(database)
     except (StateError, sqlite3.Error, OSError):

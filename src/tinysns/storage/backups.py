@@ -23,6 +23,7 @@ from tinysns.domain import levels
 from tinysns.storage.damage import Unreadable, translate_damage
 from tinysns.storage.disk import replace_durably, sync_file, sync_folder
 from tinysns.storage.layout import DATABASE, INCOMING, database_in_force, put_in_force, remove_leftovers
+from tinysns.storage.recovery import checked_log
 from tinysns.storage.schema import (
     FOREVER,
     StateError,
@@ -170,5 +171,5 @@ def _sha256(path: Path) -> str:
 
 
 def _applied_index(path: Path) -> int:
-    with translate_damage(path), closing(connect(path, read_only=True)) as database:
+    with checked_log(path), translate_damage(path), closing(connect(path, read_only=True)) as database:
         return read_applied_index(database)

@@ -11,6 +11,7 @@ from msgspec import structs
 
 from tinysns.storage.disk import other_lockers, sync_folder
 from tinysns.storage.ledger import Changes, Ledger
+from tinysns.storage.recovery import checked_log, log_of, note_copy_finished
 from tinysns.storage.retention import Retention, Sweeper
 from tinysns.storage.schema import (
     FOREVER,
@@ -57,10 +58,10 @@ class Database:
 
     def __init__(self, path: Path, cluster_id: str) -> None:
         self.path = path
-        self.write_ahead_log = path.with_name(path.name + "-wal")
+        self.write_ahead_log = log_of(path)
         self.writer = connect(path, read_only=False)
         try:
-            with _translate_locks(path):
+            with translate_locks(path):
                 check_belongs(self.writer, cluster_id)
                 complete_schema(self.writer)
                 self.writer.execute("PRAGMA journal_mode = WAL")
@@ -108,7 +109,7 @@ class Database:
 
     def begin(self) -> None:
         """Begin a transaction, and take its lock at once. Raise StateLocked."""
-        with _translate_locks(self.path):
+        with translate_locks(self.path):
             self.writer.execute("BEGIN IMMEDIATE")
 
     def commit(self, ledger: Ledger, changes: Changes, applied_index: int) -> None:
@@ -160,7 +161,9 @@ class Database:
         is copied already, the next commit resets it. A checkpoint that starts at that moment takes the new frames for
         copied ones. While some frames are not copied, no commit resets the log.
         """
-        self.checkpointer.execute(f"PRAGMA wal_checkpoint({mode})").fetchone()
+        _, frames, copied_frames = self.checkpointer.execute(f"PRAGMA wal_checkpoint({mode})").fetchone()
+        if copied_frames == frames >= 0:  # both are -1 if another checkpoint runs
+            note_copy_finished(self.path)
         # Commits go on, so this can be a little more than was copied. The next commit causes a copy of the rest.
         self.copied_index = read_applied_index(self.checkpointer)
 
@@ -174,9 +177,12 @@ class Database:
 
 
 def remove_write_ahead_log(path: Path, free_bytes: int) -> None:
-    """Move the write-ahead log of a closed database into it, if `free_bytes` suffice. Raise sqlite3.Error."""
+    """Move the write-ahead log of a closed database into it, if `free_bytes` suffice.
+
+    Raise sqlite3.Error or Unreadable.
+    """
     # The last connection moves the log when it closes, unless it is read-only.
-    with contextlib.closing(connect(path, read_only=True)) as database:
+    with checked_log(path), contextlib.closing(connect(path, read_only=True)) as database:
         ((size_bytes,),) = database.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
     if size_bytes - path.stat().st_size < free_bytes:
         with contextlib.closing(connect(path, read_only=False, busy_seconds=_TRUNCATE_WAIT_SECONDS)) as database:
@@ -184,7 +190,7 @@ def remove_write_ahead_log(path: Path, free_bytes: int) -> None:
 
 
 @contextlib.contextmanager
-def _translate_locks(path: Path) -> Iterator[None]:
+def translate_locks(path: Path) -> Iterator[None]:
     """Raise StateLocked instead of SQLite's error for a locked file."""
     try:
         yield

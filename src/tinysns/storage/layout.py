@@ -1,7 +1,8 @@
 """Track which folder holds the state in force, and replace that state atomically.
 
     <folder>/current          a small file with the name of the folder in force
-    <folder>/<index>/sns.db   a database, with sns.db-wal and sns.db-shm beside it while it is open
+    <folder>/<index>/sns.db   a database, with sns.db-wal and sns.db-shm beside it while it is open, and the note of
+                              recovery.py
     <folder>/incoming/sns.db  a new state that is not in force yet
     <folder>/outgoing-*/      a snapshot that is being made for another member
 

@@ -21,7 +21,7 @@ from typing import Self
 from tinysns.domain.writes import Effect
 from tinysns.runtime.log_limit import LogLimit
 from tinysns.storage.damage import Unreadable, translate_damage
-from tinysns.storage.database import Database
+from tinysns.storage.database import Database, translate_locks
 from tinysns.storage.disk import check_access, other_lockers, sync_file, sync_folder
 from tinysns.storage.entries import decode_entry
 from tinysns.storage.layout import (
@@ -35,6 +35,7 @@ from tinysns.storage.layout import (
 )
 from tinysns.storage.ledger import Changes
 from tinysns.storage.lookups import StoredDeletion
+from tinysns.storage.recovery import checked_log, note_copy
 from tinysns.storage.retention import Expiry, plan_expiry
 from tinysns.storage.schema import StateError, StateLocked, check_whole, read_applied_index, read_meta, write_empty
 from tinysns.storage.snapshots import Staged, Staging, copy_state
@@ -79,8 +80,8 @@ class StateMachine:
         database = database_in_force(folder)
         if database is None:
             raise StateError(f"there is no state in {folder}; deploy this master first, or restore its data folder")
-        remove_leftovers(folder)
-        with translate_damage(database):
+        with translate_locks(database), checked_log(database), translate_damage(database):
+            remove_leftovers(folder)
             self._use(Database(database, cluster_id))
 
     @classmethod
@@ -214,9 +215,8 @@ class StateMachine:
         """
         with self._switching:
             self.commit()
-            durable_index = self._committed_index
             opened = self._opened
-            sync_file(opened.write_ahead_log)
+            durable_index = self._sync_before_copy()
             if self._committed_index > opened.copied_index:
                 if opened.wal_bytes() <= WAL_LIMIT_BYTES:
                     opened.copy_to_database("PASSIVE")
@@ -236,6 +236,7 @@ class StateMachine:
             self._commit(self._applied_index)
             opened = self._opened
             if opened.wal_bytes():
+                self._sync_before_copy()
                 opened.copy_to_database("TRUNCATE")
             if self.has_dropped_rows and not opened.wal_bytes():
                 with contextlib.suppress(StateLocked):  # the next call tries again
@@ -284,6 +285,14 @@ class StateMachine:
         self._applied_index = self._committed_index = read_applied_index(opened.writer)
         self._installed_index = read_meta(opened.writer, "installed_index")
         self._opened = opened
+
+    def _sync_before_copy(self) -> int:
+        """Sync the write-ahead log, and return the index up to which it is durable."""
+        opened, durable_index = self._opened, self._committed_index
+        sync_file(opened.write_ahead_log)
+        if durable_index > opened.copied_index:
+            note_copy(opened.path, durable_index)
+        return durable_index
 
     def _log_holders(self, opened: Database) -> None:
         """Log which other processes prevent the reset of the write-ahead log."""
