@@ -9,6 +9,7 @@ import click
 
 from tinysns.cli.client_config import host_settings
 from tinysns.master import founding, restoring
+from tinysns.replication.disk_space import reserve_bytes
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings
 from tinysns.storage import backups
@@ -21,7 +22,7 @@ def back_up(config: Path, file: Path, at_least_index: int) -> dict[str, object]:
     """Write a backup and return its summary. Raise click.ClickException."""
     master = host_settings(config / "master.toml", MasterSettings)
     try:
-        found = backups.make(master.data / "state", file, at_least_index, _CATCH_UP_SECONDS)
+        found = backups.make(master.data / "state", file, at_least_index, _CATCH_UP_SECONDS, reserve_bytes(master))
         if os.geteuid() == 0:  # the owner of the folder fetches the file
             os.chown(file, file.parent.stat().st_uid, -1)
     except (StateError, OSError, sqlite3.Error) as e:

@@ -11,17 +11,20 @@ The database in force is a hard link to sns.db. So an interrupted restore still 
 
 import hashlib
 import json
+import math
 import os
 import shutil
 import sqlite3
 import time
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from tinysns.domain import levels
 from tinysns.storage.damage import Unreadable, translate_damage
 from tinysns.storage.disk import replace_durably, sync_file, sync_folder
+from tinysns.storage.drafts import draft_in
 from tinysns.storage.layout import DATABASE, INCOMING, database_in_force, put_in_force, remove_leftovers
 from tinysns.storage.recovery import checked_log
 from tinysns.storage.schema import (
@@ -37,6 +40,15 @@ from tinysns.storage.schema import (
 _FOLDER, _PLAN = "restoring", "plan.json"
 _POLL_SECONDS = 0.02
 _OTHER_BACKUP = "use another backup"
+_OTHER_DISK = "use a folder on another disk (for backup.yml, add -e backup_room=FOLDER)"
+
+_MIB = 1 << 20
+# A backup keeps this distance from the reserve, because files grow between two looks at the disk. The playbooks keep
+# the same one (roles/cluster/files/room.sh).
+_MARGIN_BYTES = 16 * _MIB
+# A disk that has less free space at the start may lose this much during the copy. Its master still writes.
+_GROWTH_BYTES = 4 * _MIB
+_STEPS_PER_LOOK = 100  # of SQLite's virtual machine; they copy about 25 rows, so at most 2 MiB
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,36 +71,93 @@ class RestorePlan:
     applied_index: int  # the index at which the new log begins
 
 
-def make(folder: Path, target: Path, at_least_index: int, deadline_seconds: float) -> Contents:
+def make(folder: Path, target: Path, at_least_index: int, deadline_seconds: float, reserve_bytes: int = 0) -> Contents:
     """Copy the state in `folder` to the new file `target`, and check the copy. Its master can keep running.
 
-    Wait until the state has reached `at_least_index`. Raise StateError, OSError or sqlite3.Error.
+    Wait until the state has reached `at_least_index`. Leave `reserve_bytes` free on the disk of the state. Raise
+    StateError, OSError or sqlite3.Error.
     """
     deadline = time.monotonic() + deadline_seconds
     while (index := _applied_index(_in_force(folder))) < at_least_index:
         if time.monotonic() > deadline:
             raise StateError(f"the state in {folder} is at {index}, behind {at_least_index}; back up another host")
         time.sleep(_POLL_SECONDS)  # the master applies its log in another process
-    if target.exists():
-        raise FileExistsError(f"{target} exists already; copy the state to a new file")
-    try:
-        _copy_rows(folder, target)
-    except BaseException:  # after any error, the file is incomplete and useless
-        target.unlink(missing_ok=True)
-        raise
-    found = check(target)
-    sync_file(target)
+    _require_new(target)
+    with draft_in(target.parent) as draft:
+        _copy_rows(folder, draft, reserve_bytes + _MARGIN_BYTES)
+        found = check(draft)
+        sync_file(draft)
+        _require_new(target)
+        draft.rename(target)
     sync_folder(target.parent)
     return found
 
 
-def _copy_rows(folder: Path, target: Path) -> None:
+def _require_new(target: Path) -> None:
+    if target.exists():
+        raise FileExistsError(f"{target} exists already; copy the state to a new file")
+
+
+def _copy_rows(folder: Path, target: Path, kept_bytes: int) -> None:
     """Copy the rows in one read transaction. A copy of the pages would include the texts of deleted posts."""
     path = _in_force(folder)
     with translate_damage(path), closing(connect(path, read_only=True)) as database:
-        database.execute("VACUUM INTO CAST(? AS TEXT)", (os.fsencode(target.absolute()),))
+        _require_room(database, target.parent, kept_bytes if _is_same_disk(folder, target.parent) else 0)
+        with _stop_if_disk_fills(database, folder, kept_bytes):
+            database.execute("VACUUM INTO CAST(? AS TEXT)", (os.fsencode(target.absolute()),))
     if _in_force(folder) != path:  # a file that is being removed may have lost its write-ahead log
         raise StateError(f"a snapshot has replaced the state in {folder} during the copy; try again")
+
+
+def _require_room(database: sqlite3.Connection, room: Path, kept_bytes: int) -> None:
+    ((needed_bytes,),) = database.execute(
+        "SELECT (page_count - freelist_count) * page_size"
+        " FROM pragma_page_count, pragma_freelist_count, pragma_page_size"
+    )
+    free_bytes = shutil.disk_usage(room).free
+    if needed_bytes > free_bytes - kept_bytes:
+        kept = f", but {kept_bytes >> 20} must stay free for the master" if kept_bytes else ""
+        raise StateError(
+            f"the backup needs {math.ceil(needed_bytes / _MIB)} MiB, and {room} has {free_bytes >> 20} MiB free{kept};"
+            f" {_OTHER_DISK}"
+        )
+
+
+@contextmanager
+def _stop_if_disk_fills(database: sqlite3.Connection, folder: Path, kept_bytes: int) -> Iterator[None]:
+    """Stop the copy, and raise StateError, before the disk of `folder` has less than `kept_bytes` free.
+
+    A copy to another disk also needs this: the write-ahead log grows until the read transaction ends.
+    """
+    floor_bytes = min(kept_bytes, shutil.disk_usage(folder).free - _GROWTH_BYTES)
+    problem: Exception | None = None
+
+    def must_stop() -> bool:
+        nonlocal problem
+        try:
+            if (free_bytes := shutil.disk_usage(folder).free) < floor_bytes:
+                problem = StateError(
+                    f"the backup has stopped, because the disk of {folder} fills up ({free_bytes >> 20} MiB free);"
+                    f" make room, reduce the writes, or {_OTHER_DISK}"
+                )
+        except OSError as e:
+            problem = e
+        return problem is not None
+
+    database.set_progress_handler(must_stop, _STEPS_PER_LOOK)
+    try:
+        yield
+    except sqlite3.OperationalError as e:
+        code = getattr(e, "sqlite_errorcode", None)
+        if code == sqlite3.SQLITE_INTERRUPT:  # Python drops an exception of the handler, and only Ctrl-C is left
+            raise problem or KeyboardInterrupt from None
+        if code == sqlite3.SQLITE_FULL:
+            raise StateError(f"the disk of the backup has become full; {_OTHER_DISK}") from e
+        raise
+
+
+def _is_same_disk(one: Path, other: Path) -> bool:
+    return one.stat().st_dev == other.stat().st_dev
 
 
 def _in_force(folder: Path) -> Path:
