@@ -129,6 +129,12 @@ def test_a_damaged_release_is_replaced_and_a_whole_one_stays(project: Path, tmp_
     assert (tmp_path / "host/tinysns/one/program").read_text() == (tmp_path / "hosts.ini").read_text()
 
 
+def test_a_release_that_would_take_the_reserve_of_a_master_is_refused(project: Path, tmp_path: Path) -> None:
+    (tmp_path / "master.toml").write_text(f'data = "{tmp_path}"\nreserve_mb = 999999000\n')
+    with pytest.raises(AssertionError, match="and the release needs 999999176: make room"):
+        check_release_file(project, tmp_path, BIN, f"- {{hosts: a, tasks: [set_fact: {{tinysns_config: {tmp_path}}}]}}")
+
+
 def test_a_release_without_room_is_refused_and_leaves_nothing(project: Path, tmp_path: Path) -> None:
     with pytest.raises(AssertionError, match="and the release needs 999999999: make room"):
         check_release_file(project, tmp_path, BIN, "- {hosts: a, tasks: [set_fact: {release_needed_mb: 999999999}]}")

@@ -7,6 +7,7 @@ cluster_python: "{{ cluster_seen.service_python.path or release_path ~ '/python/
 
 # Programs that tasks run on the hosts.
 cluster_folder_functions: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/folders.sh') }}"
+cluster_room_functions: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/room.sh') }}"
 cluster_outdated_program: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/outdated.py') }}"
 
 # The files of the service outside its own folders, and the folders of those that a host may lack.

@@ -14,14 +14,16 @@
     - name: Create an empty folder for it, and measure the free space
       tinysns.cluster.run_script:
         script: |
+          {{ cluster_room_functions }}
           set -e
           rm -rf --one-file-system {{ cluster_unpacking }}
           mkdir {{ cluster_unpacking }}
-          echo "free_mb $(df --block-size=1M --output=avail {{ cluster_unpacking }} | tail -n 1)"
+          print_room {{ tinysns_config | quote }} {{ cluster_unpacking }}
       register: release_room
       changed_when: false
 
-    - name: Require room for the release  # the master may have its data on the same disk
+    # On the disk of a master, the reserve must stay free, also while Ansible keeps the archive there.
+    - name: Require room for the release
       ansible.builtin.assert:
         that: release_free_mb | int >= release_needed_mb | int
         fail_msg: >-
@@ -29,8 +31,11 @@
           room, and run the same playbook again.
         quiet: true
       vars:
-        release_free_mb: "{{ release_room.stdout | regex_findall('free_mb +([0-9]+)') | last }}"
-        release_needed_mb: "{{ 80 if cluster_seen.service_python.path else 240 }}"
+        release_measured: "{{ release_room.stdout | regex_findall('room ([0-9]+) ([0-9]+)') | last }}"
+        release_free_mb: "{{ release_measured[0] }}"
+        release_kept_mb: "{{ release_measured[1] }}"
+        release_size_mb: "{{ 80 if cluster_seen.service_python.path else 240 }}"
+        release_needed_mb: "{{ release_size_mb | int * (2 if release_kept_mb | int else 1) + release_kept_mb | int }}"
 
     - name: Unpack the release
       ansible.builtin.unarchive:
