@@ -2,7 +2,7 @@
 backup_folder: {default: backups, description: Folder on the control machine to which `backup.yml` saves}
 backup_room:
   default: /var/tmp
-  description: Folder on the host that holds the copy during a backup; your SSH user must be able to write to it
+  description: Folder on the host for the copy during a backup or restore; your SSH user must be able to write to it
 chaos_cluster: {description: Id of the cluster into which `sns-chaos` may inject faults}
 collect_logs_folder: {default: build/logs, description: Folder on the control machine to which `collect_logs.yml` saves}
 collect_logs_since: {default: -1h, description: 'Start of the collected logs, as a time for `journalctl`'}

@@ -1,6 +1,7 @@
 # Backs up all data to backups/ on this machine. The service continues.
-# A standby, a reader or the only master makes the copy, and needs space for it in backup_room. The copy contains
-# every write that was acknowledged before the playbook started. To save it to another folder, set backup_folder.
+# A standby, a reader or the only master makes the copy, and needs space for it in backup_room, beside the master's
+# reserve. The copy contains every write that was acknowledged before the playbook started. To save it to another
+# folder, set backup_folder.
 # Release 0.1.0 cannot copy its data while it runs. Stop it, and the playbook saves the data folder of every master.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
@@ -10,7 +11,6 @@
   gather_facts: false
   vars:
     backup_path: "{{ backup_folder | default(cluster_home ~ '/backups') | realpath }}"
-    backup_remote_folder: "{{ backup_room | default('/var/tmp') }}"
     backup_answered: >-
       {{ ansible_play_hosts_all | map('extract', hostvars) | selectattr('backup_status.stdout', 'defined')
          | map(attribute='inventory_hostname') }}
@@ -36,6 +36,12 @@
       failed_when: false
       check_mode: false
       ignore_unreachable: true
+
+    - name: Remove old copies on every reachable host  # the interrupted backup may have chosen another one
+      ansible.builtin.import_role:
+        name: tinysns.cluster.master
+        tasks_from: remove_copies.yml
+      when: backup_status.stdout is defined
 
     - name: Save the data folders of a release without `sns backup`
       ansible.builtin.include_role:
@@ -66,6 +72,8 @@
       run_once: true
       vars:
         master_copy_command: /usr/local/bin/sns backup --at-least {{ backup_cluster.commit_index }}
+        master_copy_host: "{{ backup_host }}"
+        master_copy_mb: $(database_mb {{ tinysns_config | quote }})
         master_copy_dest: "{{ backup_path }}/{{ backup_name }}"
 
     - name: Show the result

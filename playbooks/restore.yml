@@ -95,21 +95,18 @@
           cluster_id: "{{ lookup('ansible.builtin.password', '/dev/null') | to_uuid }}"
           applied_index: "{{ restore_all_held | map(attribute='applied_index') | max + 100000 }}"
 
-    - name: Upload the backup
-      ansible.builtin.copy:
-        src: "{{ restore_path }}"
-        dest: "{{ restore_held.data }}/backup.db"
-        mode: "0600"
-      become: true
+    - name: Upload and prepare the backup
+      ansible.builtin.import_role:
+        name: tinysns.cluster.master
+        tasks_from: upload.yml
       when: not restore_planned
-
-    - name: Check the backup and assign it to the new cluster
-      ansible.builtin.command: >-
-        /usr/local/bin/sns restore prepare --cluster {{ restore_plan.cluster_id }}
-        --begin {{ restore_plan.applied_index }} {{ restore_held.data }}/backup.db
-      become: true
-      changed_when: true
-      when: not restore_planned
+      vars:
+        master_copy_src: "{{ restore_path }}"
+        master_copy_mb: "{{ restore_file.stat.size // 1048576 + 1 }}"
+        master_copy_dest: "{{ restore_held.data }}/backup.db"
+        master_copy_command: >-
+          /usr/local/bin/sns restore prepare --cluster {{ restore_plan.cluster_id }}
+          --begin {{ restore_plan.applied_index }}
 
 - name: Stop the service
   ansible.builtin.import_playbook: stop.yml

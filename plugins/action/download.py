@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import base64
+import contextlib
+import fcntl
 import hashlib
 import itertools
 import os
 import shlex
+import shutil
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,6 +20,30 @@ from ansible.plugins.action import ActionBase
 
 _CHUNK_BYTES = 8 << 20
 _MARK = "<tinysns-download>"  # separates our output from that of login scripts
+_PREFIX, _SUFFIX, _DRAFT = ".tinysns-", ".part", "draft"
+
+
+@contextlib.contextmanager
+def _draft_in(parent: Path) -> Iterator[Path]:
+    """Provide an empty file in a temporary folder. First remove such folders of interrupted downloads."""
+    for left in parent.glob(f"{_PREFIX}*{_SUFFIX}/{_DRAFT}"):  # a folder gets this file after its lock
+        with contextlib.suppress(OSError), _locked(left.parent):
+            shutil.rmtree(left.parent)
+    with tempfile.TemporaryDirectory(_SUFFIX, _PREFIX, parent) as folder, _locked(Path(folder)):
+        draft = Path(folder, _DRAFT)
+        draft.touch(mode=0o600)
+        yield draft
+
+
+@contextlib.contextmanager
+def _locked(folder: Path) -> Iterator[None]:
+    """Raise BlockingIOError if another download has the lock."""
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        yield
+    finally:
+        os.close(descriptor)
 
 
 class ActionModule(ActionBase):
@@ -28,8 +55,7 @@ class ActionModule(ActionBase):
         source, target = shlex.quote(self._task.args["src"]), Path(self._task.args["dest"])
         try:
             target.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            with tempfile.TemporaryDirectory(dir=target.parent, suffix=".part") as folder:
-                draft = Path(folder, target.name)
+            with _draft_in(target.parent) as draft:
                 self._save(source, draft)
                 draft.replace(target)
         except OSError as error:
@@ -38,7 +64,6 @@ class ActionModule(ActionBase):
 
     def _save(self, source: str, draft: Path) -> None:
         expected = self._output(f"sha256sum < {source}").split()[0]
-        draft.touch(mode=0o600)
         digest = hashlib.sha256()
         with draft.open("wb") as file:
             for chunk in self._chunks(source):

@@ -7,6 +7,6 @@ description:
   - You may have to remove the lock only if the control machine loses its power or its network.
   - Without the lock, the task succeeds. It returns the other playbook in C(holder), or another reason in C(problem).
 options:
-  path: {description: "The lock file, in a folder of root.", type: path, required: true}
+  path: {description: "The file or folder to lock, which other users cannot replace.", type: path, required: true}
   who: {description: Names this playbook in the message to others., type: str, required: true}
 """

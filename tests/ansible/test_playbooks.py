@@ -62,6 +62,11 @@ def with_another_sns(name: str, folder: Path) -> str:
     return (REPOSITORY / "playbooks" / name).read_text().replace("/usr/local/bin/sns", str(folder / "sns"))
 
 
+def only_room(folder: Path) -> str:
+    """Return the variable that keeps a backup or restore away from the temporary folders of this machine."""
+    return json.dumps({"master_usual_rooms": [str(folder)]})
+
+
 def preflight(path: Path, *arguments: str, **more: object) -> Outcome:
     return play(str(REPOSITORY / "playbooks" / "preflight.yml"), "-i", str(path), *arguments, **more)  # type: ignore[arg-type]
 
@@ -258,10 +263,10 @@ def test_a_backup_is_made_on_a_standby_that_can_be_reached(tmp_path: Path) -> No
     sns.write_text(f"#!/bin/sh\necho '{json.dumps({'leader': 'b', 'masters': masters})}'\n")
     sns.chmod(0o755)
     invocation, backup = yaml.safe_load(with_another_sns("backup.yml", tmp_path))
-    backup["tasks"][4:] = [{"ansible.builtin.assert": {"that": "backup_host == 'c'"}}]
+    backup["tasks"][5:] = [{"ansible.builtin.assert": {"that": "backup_host == 'c'"}}]
     playbook = tmp_path / "backup.yml"
     playbook.write_text(yaml.safe_dump([invocation, backup]))
-    play(str(playbook), "-i", str(all_but_the_first_are_here(tmp_path))).succeeded()
+    play(str(playbook), "-i", str(all_but_the_first_are_here(tmp_path)), "-e", only_room(tmp_path)).succeeded()
 
 
 def test_the_folders_of_a_release_without_backups_are_saved_only_when_it_is_stopped(tmp_path: Path) -> None:
@@ -274,7 +279,7 @@ def test_the_folders_of_a_release_without_backups_are_saved_only_when_it_is_stop
     playbook.write_text(with_another_sns("backup.yml", tmp_path))
     folders = {"tinysns_data": str(data), "backup_folder": str(backups), "backup_room": str(tmp_path)}
     path = inventory(tmp_path, ansible_become=False, ansible_connection="local", **folders)
-    command = (str(playbook), "-i", str(path))
+    command = (str(playbook), "-i", str(path), "-e", only_room(tmp_path))
     environment = os.environ | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     running = play(*command, environment=environment | {"UNIT_STATE": "active"})
     assert running.status != 0

@@ -29,6 +29,7 @@
   when: inventory_hostname in groups['masters']
   vars:
     master_copy_command: tar --create --gzip --directory {{ tinysns_data | quote }} . --file
+    master_copy_mb: $(du --summarize --block-size=1M {{ tinysns_data | quote }}/. | cut -f 1)
     master_copy_dest: "{{ master_archives }}/{{ inventory_hostname }}.tar.gz"
 
 - name: Show the result

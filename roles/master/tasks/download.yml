@@ -1,23 +1,31 @@
 # Runs `master_copy_command` with a new path as its last word, and saves that file as `master_copy_dest`.
+# The file needs `master_copy_mb` (require_room.yml).
 - name: Check root access
   tinysns.cluster.check_root: {}
   become: true
 
 - name: Copy the data to this machine
   block:
-    - name: Create a private folder on the host
-      ansible.builtin.tempfile:
-        state: directory
-        path: "{{ backup_remote_folder }}"
-        prefix: tinysns-backup-
-      become: false
-      register: master_room
+    - name: Create a folder for the copy
+      ansible.builtin.import_tasks: room.yml
 
     - name: Copy the data into that folder
       ansible.builtin.shell: umask 022 && {{ master_copy_command }} {{ master_room.path | quote }}/copy
       become: true
       register: master_copied
       changed_when: true
+
+    - name: Require room on this machine, if it also has a master
+      ansible.builtin.import_tasks: require_room.yml
+      delegate_to: localhost
+      when: (tinysns_config ~ '/master.toml') is exists
+      vars:
+        ansible_become: false
+        ansible_connection: local
+        master_copy_host: this machine
+        master_copy_folder: "{{ master_copy_dest | dirname }}"
+        master_copy_mb: "{{ master_measured.stdout | regex_findall('room [0-9]+ [0-9]+ ([0-9]+)') | last }}"
+        master_no_room: make room, or add -e backup_folder=FOLDER with a folder on another disk.
 
     - name: Download the copy
       tinysns.cluster.download:

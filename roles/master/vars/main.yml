@@ -8,3 +8,8 @@ master_found: >-
   env PYTHONPATH={{ release_path }}/site PYTHONDONTWRITEBYTECODE=1 {{ cluster_python }} -P -m tinysns.master found
 master_clusters: "{{ ansible_play_hosts | map('extract', hostvars, ['cluster_seen', 'cluster']) | select }}"
 master_fresh_id: "{{ lookup('ansible.builtin.password', '/dev/null') | to_uuid }}"
+
+# The folder for copies during a backup or restore, and the folders in which an earlier playbook may have left one.
+master_room_parent: "{{ backup_room | default(master_usual_rooms[0]) }}"
+master_usual_rooms: [/var/tmp, /dev/shm]
+master_copy_host: "{{ inventory_hostname }}"

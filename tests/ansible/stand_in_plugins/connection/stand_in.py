@@ -70,7 +70,7 @@ class Connection(ConnectionBase):
         if (stale := holder.with_suffix(".stale")).exists():
             stale.unlink()
             raise AnsibleConnectionFailure(f"{self._machine} has reset the connection")
-        if "flock" in command:
+        if "--conflict-exit-code" in command:  # the holder of a lock
             if holder.exists():
                 return 75, ""
             holder.write_text(re.findall(r"[\w.-]+@.*?\(pid \d+\)", command)[0])
@@ -83,8 +83,8 @@ class Connection(ConnectionBase):
         return 0, f"{temporary[1]}=/stand-in" if temporary else "/stand-in" if "echo ~" in command else ""
 
     def _answer_module(self, arguments: str) -> tuple[int, str]:
-        result: dict[str, Any] = {"rc": 0, "stdout": "", "stderr": ""}
-        result["stat"] = {"exists": True, "isdir": '"/run"' in arguments, "checksum": ""}
+        result: dict[str, Any] = {"rc": 0, "stdout": "", "stderr": "", "path": "/stand-in"}
+        result["stat"] = {"exists": True, "isdir": '"/run"' in arguments, "checksum": "", "size": 1}
         for words, answer in self._world["answers"].items():
             if words in arguments:
                 result["stdout"] = answer if isinstance(answer, str) else json.dumps(answer)

@@ -1,0 +1,135 @@
+"""Playbooks that copy the data leave the master's reserve alone, and remove the copies of interrupted playbooks.
+
+The host is this machine. Its `sns` checks no room, like that of an earlier release.
+"""
+
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.ansible.playbook import BIN, REPOSITORY, Outcome, play
+from tests.ansible.test_playbooks import only_room, with_another_sns
+from tinysns.storage.schema import write_empty
+
+pytestmark = pytest.mark.ansible
+
+STATUS = {"leader": "a", "masters": [{"name": "a", "serving": True, "applied_index": 1}]}
+CONTENTS = {"cluster_id": "c1", "applied_index": 1, "users": 0, "follows": 0, "posts": 0}
+HELD = {"state": "founded", "cluster_id": "c1", "users": 0, "applied_index": 1, "plan": None}
+# With PAUSE, a backup waits after its copy until that pipe is closed.
+SNS = """#!/bin/sh
+for last; do :; done
+case "$1 $2" in
+  "status --json") echo '{status}' ;;
+  "backup --at-least")
+    echo posts > "$last"
+    if [ -n "$PAUSE" ]; then {{ echo > "$PAUSE.reached"; cat; }} < "$PAUSE"; fi
+    echo '{contents}' ;;
+  "restore look") echo '{held}' ;;
+  "restore prepare") echo "$(cat "$last") is damaged" >&2; exit 1 ;;
+esac
+"""
+MORE_THAN_ANY_DISK_MB = 999_999_000
+
+
+class Host:
+    def __init__(self, folder: Path) -> None:
+        self.folder, self.data, self.room, self.backups = folder, folder / "data", folder / "a room", folder / "backups"
+        self.room.mkdir()
+        (self.data / "state/0").mkdir(parents=True)
+        (self.data / "state/current").write_text("0\n")
+        write_empty(self.data / "state/0/sns.db", "c1")
+        self.set_reserve(64)
+        answers = {"status": STATUS, "contents": CONTENTS, "held": HELD | {"data": str(self.data)}}
+        (folder / "sns").write_text(SNS.format(**{name: json.dumps(value) for name, value in answers.items()}))
+        (folder / "sns").chmod(0o755)
+        (folder / "backup.yml").write_text(with_another_sns("backup.yml", folder))
+        restore = (REPOSITORY / "playbooks/restore.yml").read_text().replace("/usr/local/bin/sns", str(folder / "sns"))
+        invocation, _, _, prepare, *_ = yaml.safe_load(restore)
+        (folder / "restore.yml").write_text(yaml.safe_dump([invocation, prepare]))
+        settings = {
+            "ansible_connection": "local",
+            "ansible_become": False,
+            "ansible_python_interpreter": sys.executable,
+        }
+        settings |= {"tinysns_config": str(folder), "backup_folder": str(self.backups)}
+        groups = {group: {"hosts": {"a": {}}} for group in ("router", "masters", "slaves")}
+        (folder / "hosts.yml").write_text(yaml.safe_dump({"all": {"children": groups, "vars": settings}}))
+
+    def set_reserve(self, reserve_mb: int) -> None:
+        (self.folder / "master.toml").write_text(f'data = "{self.data}"\nreserve_mb = {reserve_mb}\n')
+
+    def words(self, playbook: str) -> tuple[str, ...]:
+        return str(self.folder / playbook), "-i", str(self.folder / "hosts.yml"), "-e", only_room(self.room)
+
+    def run(self, playbook: str, *arguments: str) -> Outcome:
+        return play(*self.words(playbook), *arguments)
+
+    def copies(self) -> list[Path]:
+        return list(self.room.glob("*/copy"))
+
+    @contextmanager
+    def paused_backup(self) -> Iterator[subprocess.Popen[bytes]]:
+        pause, reached = self.folder / "pause", self.folder / "pause.reached"
+        os.mkfifo(pause)
+        variables = {"PAUSE": str(pause), "ANSIBLE_CONFIG": str(REPOSITORY / "ansible.cfg")}
+        variables["ANSIBLE_LOCAL_TEMP"] = variables["ANSIBLE_REMOTE_TMP"] = str(self.folder / "temporary")
+        command = (BIN / "ansible-playbook", *self.words("backup.yml"))
+        with (
+            subprocess.Popen(command, env=os.environ | variables, stdin=subprocess.DEVNULL) as process,
+            pause.open("r+b", buffering=0),
+        ):
+            while not reached.exists():
+                with pytest.raises(subprocess.TimeoutExpired):
+                    process.wait(0.1)
+            yield process
+
+
+@pytest.fixture
+def host(tmp_path: Path) -> Host:
+    return Host(tmp_path)
+
+
+def test_a_backup_that_would_take_the_reserve_is_refused_first(host: Host) -> None:
+    host.set_reserve(MORE_THAN_ANY_DISK_MB)
+    outcome = host.run("backup.yml")
+    assert outcome.status != 0
+    assert "must stay free for the master. To continue, make room, or add -e backup_room=" in outcome.prose
+    assert os.listdir(host.room) == []
+
+
+def test_a_backup_removes_the_copies_of_interrupted_ones_only(host: Host) -> None:
+    killed, old, own = (host.room / f"tinysns-backup-{name}" for name in ("killed00", "earlier0", "20261231"))
+    files = (killed / "copy", killed / "..who", old / "copy", own / "mine.db", host.backups / ".tinysns-0.part/draft")
+    for file in files:
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch()
+    for path in (old, old / "copy", own, own / "mine.db"):
+        os.utime(path, (0, 0))
+    with host.paused_backup() as first:
+        (running,) = set(host.copies()) - set(files)
+        host.run("backup.yml").succeeded()
+        assert host.copies() == [running]
+    assert first.returncode == 0
+    assert list(host.room.rglob("*")) == [own, own / "mine.db"]
+    assert {(path.suffix, path.read_text()) for path in host.backups.iterdir()} == {(".db", "posts\n")}
+
+
+@pytest.mark.tier("long")  # three runs of Ansible
+def test_a_restore_keeps_the_reserve_and_leaves_no_upload(host: Host) -> None:
+    (file := host.folder / "file.db").write_text("the upload")
+    host.run("restore.yml", "-e", f"restore_from={file}", "--check").succeeded()
+    assert "the upload is damaged" in host.run("restore.yml", "-e", f"restore_from={file}").prose
+    assert os.listdir(host.data) == ["state"]
+    host.set_reserve(MORE_THAN_ANY_DISK_MB)
+    (host.data / "backup.db").write_text("of an interrupted restore")
+    assert "must stay free for the master" in host.run("restore.yml", "-e", f"restore_from={file}").prose
+    assert os.listdir(host.data) == ["state"]
+    assert os.listdir(host.room) == []
