@@ -26,6 +26,7 @@ from tinysns.client.session import Session
 from tinysns.client.timeline import BlockingTimeline, Timeline
 from tinysns.client.user import User
 from tinysns.client.waits import Wait
+from tinysns.runtime.tasks import start_task
 
 T = TypeVar("T")
 
@@ -197,7 +198,7 @@ class BlockingClient:
         tasks, ended = list[asyncio.Task[T]](), threading.Event()
 
         def start() -> None:
-            task = loop.create_task(work)
+            task = start_task("a blocking call", work)
             task.add_done_callback(lambda _: ended.set())
             tasks.append(task)
 

@@ -4,6 +4,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Generic, TypeVar
 
+from tinysns.runtime.tasks import start_task
+
 T = TypeVar("T")
 
 
@@ -19,7 +21,7 @@ class SingleFlight(Generic[T]):
     async def get(self) -> T:
         """Return the next result. Raise what `make` raises."""
         if self._next is None:
-            self._next = asyncio.ensure_future(self._make_next())
+            self._next = start_task("make a shared result", self._make_next())
         return await asyncio.shield(self._next)
 
     async def _make_next(self) -> T:

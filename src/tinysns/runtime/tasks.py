@@ -3,13 +3,23 @@
 import asyncio
 import logging
 from collections.abc import Callable, Coroutine
-from typing import Any
+from typing import Any, TypeVar
 
 log = logging.getLogger(__name__)
+
+T = TypeVar("T")
 
 CANCEL_AGAIN_SECONDS = 0.05
 # EX_SOFTWARE in sysexits.h. The process ended after an internal error or a disk error, and must be started again.
 EXIT_CRASH = 70
+
+
+def start_task(name: str, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    """Return a task that begins in the next turn of the loop.
+
+    `create_task` uses the program's task factory. An eager one would run `work` in the middle of the caller's step.
+    """
+    return asyncio.Task(work, loop=asyncio.get_running_loop(), name=name)
 
 
 class Tasks:
@@ -21,7 +31,7 @@ class Tasks:
 
     def start(self, name: str, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
         """Run `work` in a task until it ends, fails or is cancelled by `stop`."""
-        task = asyncio.get_running_loop().create_task(work, name=name)
+        task = start_task(name, work)
         self._running.add(task)
         task.add_done_callback(self._ended)
         return task

@@ -26,6 +26,7 @@ from tinysns.client._reads.cursor import Cursor
 from tinysns.client.errors import Definite, UpgradeNeeded
 from tinysns.client.results import TimelinePost
 from tinysns.client.waits import Waiting
+from tinysns.runtime.tasks import start_task
 from tinysns.runtime.time_limit import TimeLimit
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
 
@@ -143,7 +144,7 @@ class Subscription:
 
     def _become_moving(self, failure: Failure | None = None) -> None:
         self.state = State.MOVING
-        self._moving = asyncio.create_task(self._move(failure), name="move a timeline")
+        self._moving = start_task("move a timeline", self._move(failure))
 
     async def _move(self, failure: Failure | None) -> None:
         try:
