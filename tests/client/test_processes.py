@@ -83,6 +83,17 @@ with ThreadPoolExecutor(16) as pool:
     print(len(set(pool.map(lambda n: client.connect().user(f"u{n}").login().position, range(64)))))
 client.close()
 """
+_AFTER_THE_MAIN_THREAD = """
+import socket, sys, threading
+from tinysns.client import BlockingClient, Limits
+host, _, port = sys.argv[1].rpartition(":")
+socket.getaddrinfo = lambda *_, **__: [(0, 0, 0, "", (host, 0))]
+def work():
+    threading.main_thread().join()
+    with BlockingClient(f"sns.test:{port}", limits=Limits(deadline_seconds=60, connect_seconds=60)) as client:
+        print(client.login("ada").position > 0)
+threading.Thread(target=work).start()
+"""
 
 
 @pytest.fixture
@@ -146,6 +157,10 @@ def test_a_client_refuses_a_second_event_loop(routers: list[str]) -> None:
 
 def test_threads_share_a_client_from_its_first_connection(routers: list[str]) -> None:
     assert run(_THREADS, *routers) == (0, "64\n", "")
+
+
+def test_a_thread_connects_by_host_name_after_the_main_thread_has_ended(routers: list[str]) -> None:
+    assert run(_AFTER_THE_MAIN_THREAD, *routers) == (0, "True\n", "")
 
 
 def test_tests_pass_no_setting_of_our_commands_to_the_programs_that_they_start() -> None:

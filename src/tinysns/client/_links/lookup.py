@@ -5,10 +5,13 @@ Routers name all processes by IP address.
 
 import asyncio
 import socket
+import threading
 from collections.abc import Sequence
+from concurrent.futures import Future
 
 from tinysns.client.errors import Unreachable
 from tinysns.domain.addresses import is_literal
+from tinysns.runtime.tasks import start_task
 from tinysns.runtime.time_limit import TimeLimit
 
 
@@ -23,18 +26,33 @@ async def look_up(routers: Sequence[str], seconds: float) -> tuple[str, ...]:
     async def ask(router: str) -> None:
         try:
             async with TimeLimit(seconds):
-                found[router] = await asyncio.to_thread(addresses_of, router)
+                found[router] = await _addresses_from_thread(router)
         except socket.gaierror as e:
             reasons[router] = e.strerror or str(e)
         except OSError:  # includes TimeoutError
             pass
 
     if reasons:
-        await asyncio.gather(*map(ask, reasons))
+        await asyncio.gather(*(start_task(f"look up {router}", ask(router)) for router in reasons))
     if not any(found.values()):
         tried = "; ".join(map(": ".join, reasons.items()))
         raise Unreachable(f"cannot look up any router ({tried}); check the name, or use an IP address")
     return tuple(dict.fromkeys(address for addresses in found.values() for address in addresses))
+
+
+async def _addresses_from_thread(router: str) -> list[str]:
+    """Call `addresses_of` in a thread of its own. Python's pools of threads close when the main thread ends."""
+    addresses = Future[list[str]]()
+    addresses.set_running_or_notify_cancel()  # a timeout cannot stop the thread
+
+    def ask() -> None:
+        try:
+            addresses.set_result(addresses_of(router))
+        except Exception as e:  # the caller raises it
+            addresses.set_exception(e)
+
+    threading.Thread(target=ask, name=f"look up {router}", daemon=True).start()
+    return await asyncio.wrap_future(addresses)
 
 
 def addresses_of(router: str) -> list[str]:
