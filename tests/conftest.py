@@ -51,7 +51,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 def _is_from_this_test(record: logging.LogRecord) -> bool:
     """gRPC finishes the calls of an earlier test on the event loop of a later one, and logs that theirs is closed.
 
-    Users with several event loops get that message (docs/using.md). client/test_processes.py runs without this filter.
+    A closed Client leaves no such calls: client/test_processes.py runs without this filter.
     """
     loop_is_closed = isinstance(record.exc_info, tuple) and str(record.exc_info[1]) == "Event loop is closed"
     return not (loop_is_closed and "PollerCompletionQueue" in record.getMessage())

@@ -49,7 +49,7 @@ async def test_a_call_whose_turn_comes_while_its_client_closes_is_definite(clust
     async with Client(cluster.router_addresses) as client:
         ada = client.user("ada")
         await ada.login()
-        second = asyncio.create_task(ada.post("second"))
+        second = asyncio.Task(ada.post("second"))  # it starts after the first one, even with eager tasks
         await ada.post("first", key="k")
     with pytest.raises(Definite):
         await second

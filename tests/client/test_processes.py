@@ -28,7 +28,9 @@ with BlockingClient(sys.argv[1:], limits=Limits(deadline_seconds=60, connect_sec
 """
 _ONE_LOOP_FOR_EACH_CLIENT = """
 import asyncio, sys
+import tinysns.runtime.tasks
 from tinysns.client import Client, Limits
+tinysns.runtime.tasks.MAX_ADOPTED_SECONDS = 60
 async def main():
     async with Client(sys.argv[1:], limits=Limits(deadline_seconds=60, connect_seconds=60)) as client:
         await client.session().login("ada")
@@ -94,6 +96,81 @@ def work():
         print(client.login("ada").position > 0)
 threading.Thread(target=work).start()
 """
+_FORKS_AFTER_CLOSE = """
+import gc, multiprocessing, sys, threading
+import tinysns.runtime.tasks
+from tinysns.client import BlockingClient, Limits
+tinysns.runtime.tasks.MAX_ADOPTED_SECONDS = 60
+def connect():
+    return BlockingClient(sys.argv[1:], limits=Limits(deadline_seconds=60, connect_seconds=60)).connect()
+def work():
+    gc.collect()
+    try:
+        connect()
+    except RuntimeError as e:
+        print("after the fork" in str(e), flush=True)
+gc.disable()
+with connect() as client:
+    client.login("ada")
+    client.timeline("ada").open()
+del client
+print([thread.name for thread in threading.enumerate()], flush=True)
+child = multiprocessing.get_context("fork").Process(target=work)
+child.start()
+child.join(60)
+child.kill()
+"""
+_COUNTS_DESCRIPTORS = """
+import asyncio, gc, os, sys
+from tinysns.client import Client, Limits
+async def main():
+    before, held = len(os.listdir("/proc/self/fd")), []
+    for _ in range(3):
+        async with Client(sys.argv[1:], limits=Limits(deadline_seconds=60, connect_seconds=60)) as client:
+            await client.user("ada").login()
+            held += client, await client.timeline("ada").open()
+    async with asyncio.timeout(60):  # gRPC's threads close their own descriptors while they end
+        while len(os.listdir("/proc/self/fd")) > before:
+            await asyncio.sleep(0.002)
+gc.disable()
+asyncio.run(main())
+"""
+_FULL_SOCKET = """
+import asyncio, contextlib, os, socket, sys, threading
+from tinysns.client import Client, Limits
+from tinysns.rpc.channels import open_channel
+stopped, sockets = threading.Event(), []
+def carry(source, sink):
+    while (data := source.recv(1024)) and not stopped.is_set():
+        sink.sendall(data)
+def relay(listener, address):
+    near, far = listener.accept()[0], socket.create_connection(address.split(":"))
+    sockets.extend((near, far))
+    threading.Thread(target=carry, args=(near, far), daemon=True).start()
+    carry(far, near)
+def to_master(address):
+    listener = socket.create_server(("127.0.0.1", 0))
+    listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    threading.Thread(target=relay, args=(listener, address), daemon=True).start()
+    return open_channel(f"127.0.0.1:{listener.getsockname()[1]}", [("grpc.keepalive_timeout_ms", 3_600_000)])
+def shrink_buffers():  # loopback has larger ones than a new connection to another host
+    for descriptor in os.listdir("/proc/self/fd"):
+        with contextlib.suppress(OSError), socket.fromfd(int(descriptor), socket.AF_INET, socket.SOCK_STREAM) as one:
+            one.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 8192)
+async def main():
+    limits = Limits(deadline_seconds=60, try_seconds=60, connect_seconds=60)
+    async with Client(sys.argv[1:], limits=limits, to_master=to_master) as client:
+        await client.wait_until_ready()
+        ada = client.user("ada")
+        await ada.login()
+        shrink_buffers()
+        stopped.set()
+        posts = asyncio.gather(*(ada.post("x" * 10_000) for _ in range(50)), return_exceptions=True)
+        await asyncio.sleep(0.3)  # no event shows that the socket is full
+    await posts
+asyncio.run(main())
+print("ended")
+"""
 
 
 @pytest.fixture
@@ -124,11 +201,21 @@ def test_a_program_keeps_its_own_choice_of_fork_support() -> None:
     assert run(program, GRPC_ENABLE_FORK_SUPPORT="1") == (0, "1\n", "")
 
 
-def test_clients_work_in_event_loops_in_sequence_and_grpc_logs_only_closed_loops(routers: list[str]) -> None:
-    status, _, errors = run(_ONE_LOOP_FOR_EACH_CLIENT, *routers)
-    assert status == 0, errors
-    known = (" ", "Exception in callback Poller", "handle: ", "Traceback ", "RuntimeError: Event loop is closed")
-    assert [line for line in errors.splitlines() if not line.startswith(known)] == []
+def test_clients_work_in_event_loops_in_sequence_and_nothing_is_logged(routers: list[str]) -> None:
+    assert run(_ONE_LOOP_FOR_EACH_CLIENT, *routers) == (0, "", "")
+
+
+def test_a_child_that_is_forked_after_close_does_not_hang(routers: list[str]) -> None:
+    assert run(_FORKS_AFTER_CLOSE, *routers) == (0, "['MainThread', 'tinysns clients']\nTrue\n", "")
+
+
+def test_closed_clients_keep_no_descriptors(routers: list[str]) -> None:
+    assert run(_COUNTS_DESCRIPTORS, *routers) == (0, "", "")
+
+
+def test_neither_close_nor_the_end_of_the_loop_waits_for_a_master_that_has_stopped_reading(routers: list[str]) -> None:
+    status, output, errors = run(_FULL_SOCKET, *routers)
+    assert (status, output) == (0, "ended\n"), errors
 
 
 @pytest.mark.parametrize(

@@ -82,6 +82,7 @@ class Client(Reads):
         waits = Waits(on_wait, seconds) if on_wait else Waits.logged(seconds, lambda: masters.problem)
         super().__init__(masters, limits, waits, token, self._require_connected)
         self._to_router = opener_for_clients(ca, ROUTER)
+        self._routes: Routes | None = None
         self._sessions = WeakSet[Session]()  # weak, so that programs need not close each session
         self._deletions: Session | None = None
         self._state: Literal["new", "connected", "closed"] = "new"
@@ -112,7 +113,7 @@ class Client(Reads):
             for session in list(self._sessions):  # at once: a call that waits must not find only the client closed
                 session.fail("the session was closed before the answer")
             self._masters.close("the client was closed before the answer")
-            await self._tasks.stop()
+            await self._stop()
             self._loop = None
 
     async def wait_until_ready(self) -> None:
@@ -177,14 +178,19 @@ class Client(Reads):
             with self._waits.waiting("the connection to the service"):
                 addresses = await look_up(self._routers, self._limits.connect_seconds)
                 masters = self._masters
-                routes = Routes(addresses, self._tasks, masters.set_route, self._to_router, masters.until_linked)
-                await routes.find(self._limits.connect_seconds)
-            self._tasks.start("watch the route", routes.watch())
+                self._routes = Routes(addresses, self._tasks, masters.set_route, self._to_router, masters.until_linked)
+                await self._routes.find(self._limits.connect_seconds)
+            self._tasks.start("watch the route", self._routes.watch())
             await self._masters.connect(self._limits.try_seconds)
         except BaseException:  # even after a cancellation, no task may keep running
-            await self._tasks.stop()
+            await self._stop()
             raise
         self._state, self._loop = "connected", asyncio.get_running_loop()
+
+    async def _stop(self) -> None:
+        await self._tasks.stop()
+        if self._routes is not None:
+            await self._routes.close()
 
     def _calls_with(self, token: str) -> tuple[Reads, Session]:
         """Return what a User needs."""

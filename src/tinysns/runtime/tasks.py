@@ -1,15 +1,21 @@
 """Background tasks with a name and an owner. If one crashes, the process crashes (ARCHITECTURE.md, G7)."""
 
 import asyncio
+import contextlib
+import contextvars
 import logging
+import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
+
+from tinysns.runtime.time_limit import TimeLimit
 
 log = logging.getLogger(__name__)
 
 T = TypeVar("T")
 
 CANCEL_AGAIN_SECONDS = 0.05
+MAX_ADOPTED_SECONDS = 1.0  # they need a millisecond, unless a server has stopped reading
 # EX_SOFTWARE in sysexits.h. The process ended after an internal error or a disk error, and must be started again.
 EXIT_CRASH = 70
 
@@ -22,12 +28,20 @@ def start_task(name: str, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
     return asyncio.Task(work, loop=asyncio.get_running_loop(), name=name)
 
 
+class _Mark:
+    """A task inherits the context of its creator. So a mark in that context lives as long as the last such task."""
+
+
+_mark = contextvars.ContextVar[_Mark]("mark")
+
+
 class Tasks:
     """The background tasks of one process. `on_crash` gets each exception that a task does not handle."""
 
     def __init__(self, on_crash: Callable[[BaseException], None]) -> None:
         self._on_crash = on_crash
         self._running: set[asyncio.Task[Any]] = set()
+        self._mark = _Mark()
 
     def start(self, name: str, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
         """Run `work` in a task until it ends, fails or is cancelled by `stop`."""
@@ -36,17 +50,46 @@ class Tasks:
         task.add_done_callback(self._ended)
         return task
 
+    def adopt(self, begin: Callable[[], T]) -> T:
+        """Return `begin()`, such as a gRPC call. `stop` waits until the tasks that it causes are freed."""
+        context = contextvars.copy_context()
+        context.run(_mark.set, self._mark)
+        return context.run(begin)
+
+    def let_end(self, task: asyncio.Task[Any]) -> None:
+        """Keep `stop` from cancelling a task that is about to end by itself."""
+        self._running.discard(task)
+
     def _ended(self, task: asyncio.Task[Any]) -> None:
         self._running.discard(task)
-        if not task.cancelled() and (error := task.exception()) is not None:
+        if task.cancelled():
+            with contextlib.suppress(asyncio.CancelledError):
+                task.result()  # the task drops its traceback, and with it all local variables
+        elif (error := task.exception()) is not None:
             log.critical("task %s failed: %r", task.get_name(), error, exc_info=error)
             self._on_crash(error)
 
     async def stop(self) -> None:
-        """Cancel all running tasks, and wait until they have ended."""
+        """Cancel all running tasks, and wait until they have ended. Wait up to MAX_ADOPTED_SECONDS for adopted ones."""
         while self._running:
             await cancel(*self._running)
             await asyncio.sleep(0)  # `_ended` runs in the next turn
+        mark, self._mark = weakref.ref(self._mark), _Mark()
+        await _until_freed(mark)
+
+
+async def _until_freed(mark: "weakref.ref[_Mark]") -> None:
+    loop, freed = asyncio.get_running_loop(), asyncio.Event()
+    if (alive := mark()) is None:
+        return
+    on_freed = weakref.finalize(alive, loop.call_soon_threadsafe, freed.set)
+    del alive
+    try:
+        with contextlib.suppress(TimeoutError):
+            async with TimeLimit(MAX_ADOPTED_SECONDS):
+                await freed.wait()
+    finally:
+        on_freed.detach()
 
 
 async def cancel(*tasks: asyncio.Task[Any]) -> None:

@@ -7,12 +7,17 @@ linearizable read. Only a master that runs, reaches a quorum and applies the log
 
 gRPC would reconnect by itself, but it waits at least 100 ms. If a process is stopped, gRPC shows its channel as ready
 for a minute. So a link ends if its connection fails or stays silent, and masters.py opens the next one.
+
+gRPC keeps its sockets and threads while a channel or call exists, even a closed one. Programs can hold a link for long,
+in a timeline, a session or an error. So a link drops its channel when it ends, and only its own tasks hold calls.
 """
 
 import asyncio
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from enum import Enum, auto
+from functools import partial
 from typing import Any, Protocol, TypeAlias, TypeVar
 
 import grpc
@@ -31,7 +36,7 @@ from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
 from tinysns.rpc.failures import retry_seconds
-from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.tasks import Tasks, start_task
 from tinysns.wire.v1.sns_pb2 import ListRequest, PostsRequest, TimelineNews, TimelineRequest, UsersRequest
 
 Q = TypeVar("Q")
@@ -80,7 +85,7 @@ class Link:
         self.timelines = 0  # number of open ones
         self.is_counted = False  # whether its master counts this client; see Masters.note_timeline
         self.movable = set[OpenTimeline]()  # those that may continue on another master
-        self.calls: dict[grpc.aio.UnaryUnaryCall[Any, Any], int] = {}  # with the bytes to expect of each answer
+        self.calls: dict[asyncio.Task[Any], int] = {}  # with the bytes to expect of each answer
         self._loop = asyncio.get_running_loop()
         self.used_at = self._loop.time()
         """when it was opened, or when a call last used it"""
@@ -94,7 +99,7 @@ class Link:
         self._timelines: dict[str, TimelineStream] = {}
         self._takes_tokens = True
         self._watchdog = Watchdog(
-            channel,
+            weakref.proxy(channel),
             tasks,
             self._ask,
             self._on_silence,
@@ -104,7 +109,7 @@ class Link:
         )
         self.pauses = Pauses(tasks, self._watchdog.probed, self._on_pause_end)
         self._running = tasks.start(f"link to {address}", self._run())
-        self._running.add_done_callback(lambda _: self._end())  # it can be cancelled before it starts
+        self._running.add_done_callback(self._on_run_end)  # it can be cancelled before it starts
 
     @property
     def ready(self) -> bool:
@@ -172,13 +177,12 @@ class Link:
         """
         if self.state is not State.SERVING:
             raise LinkLost("does not answer")
-        call, ended = method(self._channel)(request, metadata=bearer(token)), asyncio.Event()
-        call.add_done_callback(lambda _: ended.set())
+        call = self._tasks.start("call a master", _answer_or_error(method(self._channel), request, token))
         self.calls[call] = _answer_bytes(request)
         self._watch_requests()
         began = self._loop.time()
         try:
-            await ended.wait()  # not the call itself: it raises CancelledError when the link is lost
+            await asyncio.wait((call,))  # not the call itself: it raises CancelledError when the link is lost
         finally:
             call.cancel()
             del self.calls[call]
@@ -186,7 +190,12 @@ class Link:
             self.used_at = self._loop.time()
         if call.cancelled():
             raise LinkLost("does not answer")
-        answer = await call
+        answer: A | Exception = call.result()
+        if isinstance(answer, Exception):
+            try:
+                raise answer
+            finally:
+                del call, answer  # they would form a cycle with the traceback
         self._timeout.note_round_trip(self._loop.time() - began)
         self._note_answer()
         return answer
@@ -334,6 +343,10 @@ class Link:
             self.pauses.close()
             self._become(State.OVER)
 
+    def _on_run_end(self, _: object) -> None:
+        self.lose()
+        del self._channel
+
     async def _run(self) -> None:
         try:
             await self._follow()
@@ -351,13 +364,27 @@ class Link:
         began = self._loop.time()
         state = self._channel.get_state(try_to_connect=True)
         while state in (ChannelConnectivity.IDLE, ChannelConnectivity.CONNECTING):
-            await self._channel.wait_for_state_change(state)
+            await self._state_change(state)
             state = self._channel.get_state(try_to_connect=True)
         if state is ChannelConnectivity.READY:
             self._timeout.note_round_trip((self._loop.time() - began) / _CONNECT_ROUND_TRIPS)
             self.has_worked = True
             self._become(State.SERVING)
-            await self._channel.wait_for_state_change(state)
+            await self._state_change(state)
+
+    async def _state_change(self, state: ChannelConnectivity) -> None:
+        """gRPC ends this wait only when the channel closes. The event loop must still run at that time."""
+        wait = partial(start_task, f"watch the state of {self.address}", self._channel.wait_for_state_change(state))
+        await asyncio.shield(self._tasks.adopt(wait))
+
+
+async def _answer_or_error(begin: "grpc.aio.UnaryUnaryMultiCallable[Q, A]", request: Q, token: str) -> A | Exception:
+    try:
+        return await begin(request, metadata=bearer(token))
+    except grpc.aio.AioRpcError as e:
+        if e.code() is grpc.StatusCode.CANCELLED:
+            return LinkLost("does not answer")
+        return e.with_traceback(None)  # its frames hold the call
 
 
 def _answer_bytes(request: object) -> int:

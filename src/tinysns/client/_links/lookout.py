@@ -15,6 +15,7 @@ import asyncio
 import contextlib
 import random
 from collections.abc import Awaitable, Callable
+from functools import partial
 
 import grpc
 
@@ -88,10 +89,10 @@ class Lookout:
         request = RouteRequest(stay=self._route.primary, router=router, only_loss_of=master)
         async with contextlib.AsyncExitStack() as closing:
             channel = await closing.enter_async_context(self._to_router(router))
-            call = calls.watch_route(channel)(request)
+            call = self._tasks.adopt(partial(calls.watch_route(channel), request))
             with contextlib.suppress(grpc.aio.AioRpcError, TimeoutError):  # the caller tries the next router
                 async with TimeLimit(timing.MAX_ANSWER_SECONDS) as first_answer:
-                    async for route in call:
+                    while route := await next_route(call):
                         first_answer.reschedule(None)
                         if route.local_master in (master, *self._route.dead):  # `first` can have several addresses
                             break
@@ -101,3 +102,9 @@ class Lookout:
                             closing.pop_all()
                             return True
         return False
+
+
+async def next_route(call: "grpc.aio.UnaryStreamCall[RouteRequest, Route]") -> Route | None:
+    """Return None at the end of the call. A call that is left during `async for` would form a cycle."""
+    route = await call.read()
+    return route if isinstance(route, Route) else None

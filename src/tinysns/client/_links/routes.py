@@ -19,12 +19,13 @@ import math
 import random
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 import grpc
 
 from tinysns.client._links import timing
 from tinysns.client._links.backoff import Backoff, turn_in_crowd
-from tinysns.client._links.lookout import Lookout
+from tinysns.client._links.lookout import Lookout, next_route
 from tinysns.client._links.reasons import NO_ANSWER, no_router_answers, reason
 from tinysns.client._links.watchdog import Watchdog
 from tinysns.client.errors import Unreachable
@@ -153,6 +154,12 @@ class Routes:
             router = random.choice(left) if crowd_seconds else left[0]
             await asyncio.sleep(turn_in_crowd(crowd_seconds))
 
+    async def close(self) -> None:
+        """Close a channel that `watch` has not taken over. Stop the tasks first."""
+        channel, self._channel = self._channel, None
+        if channel is not None:
+            await channel.close()
+
     async def _ask(self, router: str, replies: dict[str, str], found: "asyncio.Queue[Route | None]") -> None:
         """Ask a router until it returns a route, and put that into `found`. For each failed try, put None."""
         backoff = Backoff(timing.ROUTER_PAUSES_SECONDS)
@@ -218,7 +225,8 @@ class Routes:
                 )
                 watchdog.expect_heartbeats(True)
                 with contextlib.closing(watchdog), contextlib.closing(lookout):
-                    async for message in calls.watch_route(channel)(request):
+                    call = self._tasks.adopt(partial(calls.watch_route(channel), request))
+                    while message := await next_route(call):
                         leaderless_until = min(leave_at, loop.time() + timing.LEADERLESS_SECONDS)
                         leave_at = math.inf if message.leader else leaderless_until
                         if not self._take(decode(message)) or loop.time() >= leave_at:

@@ -3,6 +3,7 @@
 import asyncio
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from typing import Protocol, TypeAlias
 
 import grpc
@@ -50,7 +51,7 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         token: str,
         on_message: Callable[[TimelineNews, float | None], None],
     ) -> None:
-        super().__init__(calls.timelines(channel)(metadata=bearer(token)), tasks, "timelines")
+        super().__init__(partial(calls.timelines(channel), metadata=bearer(token)), tasks, "timelines")
         self._on_message = on_message
         self._open: dict[int, OpenTimeline] = {}
         self.opening: dict[int, float] = {}
@@ -59,7 +60,6 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         """The timelines that still get stored posts."""
         self._posts_bytes = 0  # of the last message with posts
         self._last = 0
-        self._reading: asyncio.Task[None] | None = None
         self._orders = deque[TimelineOrder]()
         self._max_more_orders = 0  # a master of release 0.4.0 would ignore them
         self._order(TimelineOrder(heartbeats=True, shared_messages=True))
@@ -138,21 +138,12 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
                 timeline.receiver.on_message(timeline, posts)
         return len(posts)
 
-    async def _read(self) -> None:
-        self._reading = asyncio.current_task()
-        try:
-            await super()._read()
-        finally:
-            self._reading = None
-
     def _ended(self, error: Failure) -> None:
         if isinstance(error, AioRpcError):  # only an old release is a reason to try no other master
             code = error.code() if error.code() is grpc.StatusCode.UNIMPLEMENTED else grpc.StatusCode.UNAVAILABLE
             error = AioRpcError(code, Metadata(), Metadata(), error.details() or error.code().name)
-        # Only the end of the client or of its loop cancels that task. A failover would start tasks that nothing ends.
-        is_stopped = self._reading is not None and self._reading.cancelling() > 0
         for timeline in self._open.values():
-            timeline.end(Definite("the client was closed before the answer") if is_stopped else error)
+            timeline.end(Definite("the client was closed before the answer") if self.is_stopped else error)
         self._open.clear()
         self.opening.clear()
 

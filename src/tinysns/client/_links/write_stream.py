@@ -7,6 +7,7 @@ take turns with one write each. No write is delayed for that. The master answers
 import asyncio
 from collections import OrderedDict, deque
 from dataclasses import dataclass
+from functools import partial
 from typing import Protocol
 
 import grpc
@@ -77,11 +78,10 @@ class WriteStream(Stream[Commands, Answers]):
     """
 
     def __init__(self, channel: grpc.aio.Channel, tasks: Tasks, token: str, link: Carrier) -> None:
-        super().__init__(calls.writes(channel)(metadata=bearer(token)), tasks, "writes")
+        super().__init__(partial(calls.writes(channel), metadata=bearer(token)), tasks, "writes")
         self.rejects_tokens = False
         """Whether the stream has ended because the master runs release 0.3.0, which takes tokens only as metadata."""
         self._channel = channel
-        self._reading: asyncio.Task[None] | None = None
         self._token = token
         self._link = link
         self._ready = OrderedDict[Writer, None]()
@@ -95,11 +95,6 @@ class WriteStream(Stream[Commands, Answers]):
     @property
     def is_busy(self) -> bool:
         return bool(self._unanswered or self._taken or self._ready)
-
-    @property
-    def is_stopped(self) -> bool:
-        """Whether the client or its event loop ends. Nothing else cancels the task that reads the stream."""
-        return self._reading is not None and self._reading.cancelling() > 0
 
     @property
     def awaited_bytes(self) -> int:
@@ -145,13 +140,6 @@ class WriteStream(Stream[Commands, Answers]):
                 return True
             del self._ready[writer]
         return False
-
-    async def _read(self) -> None:
-        self._reading = asyncio.current_task()
-        try:
-            await super()._read()
-        finally:
-            self._reading = None
 
     def _received(self, message: Answers) -> None:
         if self._unanswered:
@@ -203,6 +191,7 @@ class WriteStream(Stream[Commands, Answers]):
     def _ended(self, error: Failure) -> None:
         self._stop_ending()
         self._alarm.close()
+        del self._channel  # sessions can hold this stream for long (link.py)
         self.rejects_tokens = isinstance(error, grpc.aio.AioRpcError) and info(error)[0] == "COMMAND_COUNT"
         self._link.on_writes_ended(self._token)
         writers = self._writers()

@@ -163,7 +163,7 @@ class Sender:
         elif self.token:  # the master has rejected each message with a token
             self._outbox.take_back_try()
         self._may_have_applied = self._outbox.on_the_way > 0
-        if stream.is_stopped and not self._has_callers:  # another attempt would start tasks that nothing ends
+        if stream.is_stopped and not self._has_callers:
             self._become(State.RESTING)
         else:
             self._start()
