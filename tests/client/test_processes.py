@@ -120,6 +120,22 @@ child.start()
 child.join(60)
 child.kill()
 """
+_CLIENT_IN_A_BACKGROUND_TASK = """
+import asyncio, sys
+import tinysns.runtime.tasks
+from tinysns.client import Client, Limits
+tinysns.runtime.tasks.MAX_ADOPTED_SECONDS = 3600
+async def work(has_written):
+    async with Client(sys.argv[1:], limits=Limits(deadline_seconds=60, try_seconds=60, connect_seconds=60)) as client:
+        await client.user("ada").login()
+        has_written.set()
+        await asyncio.Event().wait()
+async def main():
+    has_written = asyncio.Event()
+    task = asyncio.create_task(work(has_written))
+    await has_written.wait()
+asyncio.run(main())
+"""
 _COUNTS_DESCRIPTORS = """
 import asyncio, gc, os, sys
 from tinysns.client import Client, Limits
@@ -207,6 +223,11 @@ def test_clients_work_in_event_loops_in_sequence_and_nothing_is_logged(routers: 
 
 def test_a_child_that_is_forked_after_close_does_not_hang(routers: list[str]) -> None:
     assert run(_FORKS_AFTER_CLOSE, *routers) == (0, "['MainThread', 'tinysns clients']\nTrue\n", "")
+
+
+def test_close_does_not_wait_for_the_tasks_that_the_end_of_the_loop_holds(routers: list[str]) -> None:
+    status, _, errors = run(_CLIENT_IN_A_BACKGROUND_TASK, *routers)
+    assert status == 0, errors
 
 
 def test_closed_clients_keep_no_descriptors(routers: list[str]) -> None:

@@ -16,6 +16,7 @@ T = TypeVar("T")
 
 CANCEL_AGAIN_SECONDS = 0.05
 MAX_ADOPTED_SECONDS = 1.0  # they need a millisecond, unless a server has stopped reading
+HELD_ADOPTED_SECONDS = 0.05  # applies instead if the program holds them, so that no event shows their end
 # EX_SOFTWARE in sysexits.h. The process ended after an internal error or a disk error, and must be started again.
 EXIT_CRASH = 70
 
@@ -42,6 +43,7 @@ class Tasks:
         self._on_crash = on_crash
         self._running: set[asyncio.Task[Any]] = set()
         self._mark = _Mark()
+        self._are_adopted_held = False
 
     def start(self, name: str, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
         """Run `work` in a task until it ends, fails or is cancelled by `stop`."""
@@ -54,11 +56,18 @@ class Tasks:
         """Return `begin()`, such as a gRPC call. `stop` waits until the tasks that it causes are freed."""
         context = contextvars.copy_context()
         context.run(_mark.set, self._mark)
-        return context.run(begin)
+        adopted = context.run(begin)
+        if isinstance(adopted, asyncio.Task):
+            adopted.add_done_callback(self._adopted_ended)
+        return adopted
 
     def let_end(self, task: asyncio.Task[Any]) -> None:
         """Keep `stop` from cancelling a task that is about to end by itself."""
         self._running.discard(task)
+
+    def _adopted_ended(self, task: asyncio.Task[Any]) -> None:
+        """Only a program that cancels all tasks, as `asyncio.run` does, cancels this one. It holds them all."""
+        self._are_adopted_held |= task.cancelled()
 
     def _ended(self, task: asyncio.Task[Any]) -> None:
         self._running.discard(task)
@@ -75,10 +84,10 @@ class Tasks:
             await cancel(*self._running)
             await asyncio.sleep(0)  # `_ended` runs in the next turn
         mark, self._mark = weakref.ref(self._mark), _Mark()
-        await _until_freed(mark)
+        await _until_freed(mark, HELD_ADOPTED_SECONDS if self._are_adopted_held else MAX_ADOPTED_SECONDS)
 
 
-async def _until_freed(mark: "weakref.ref[_Mark]") -> None:
+async def _until_freed(mark: "weakref.ref[_Mark]", seconds: float) -> None:
     loop, freed = asyncio.get_running_loop(), asyncio.Event()
     if (alive := mark()) is None:
         return
@@ -86,7 +95,7 @@ async def _until_freed(mark: "weakref.ref[_Mark]") -> None:
     del alive
     try:
         with contextlib.suppress(TimeoutError):
-            async with TimeLimit(MAX_ADOPTED_SECONDS):
+            async with TimeLimit(seconds):
                 await freed.wait()
     finally:
         on_freed.detach()
