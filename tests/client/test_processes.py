@@ -173,9 +173,9 @@ def shrink_buffers():  # loopback has larger ones than a new connection to anoth
     for descriptor in os.listdir("/proc/self/fd"):
         with contextlib.suppress(OSError), socket.fromfd(int(descriptor), socket.AF_INET, socket.SOCK_STREAM) as one:
             one.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 8192)
-async def main():
+async def write(is_full):
     limits = Limits(deadline_seconds=60, try_seconds=60, connect_seconds=60)
-    async with Client(sys.argv[1:], limits=limits, to_master=to_master) as client:
+    async with Client(sys.argv[2:], limits=limits, to_master=to_master) as client:
         await client.wait_until_ready()
         ada = client.user("ada")
         await ada.login()
@@ -183,7 +183,14 @@ async def main():
         stopped.set()
         posts = asyncio.gather(*(ada.post("x" * 10_000) for _ in range(50)), return_exceptions=True)
         await asyncio.sleep(0.3)  # no event shows that the socket is full
+        is_full.set()
+        if sys.argv[1] == "the loop ends first":
+            await posts
     await posts
+async def main():
+    is_full = asyncio.Event()
+    writing = asyncio.create_task(write(is_full))
+    await (is_full.wait() if sys.argv[1] == "the loop ends first" else writing)
 asyncio.run(main())
 print("ended")
 """
@@ -234,8 +241,11 @@ def test_closed_clients_keep_no_descriptors(routers: list[str]) -> None:
     assert run(_COUNTS_DESCRIPTORS, *routers) == (0, "", "")
 
 
-def test_neither_close_nor_the_end_of_the_loop_waits_for_a_master_that_has_stopped_reading(routers: list[str]) -> None:
-    status, output, errors = run(_FULL_SOCKET, *routers)
+@pytest.mark.parametrize("order", ["the client closes first", "the loop ends first"])
+def test_neither_close_nor_the_end_of_the_loop_waits_for_a_master_that_has_stopped_reading(
+    routers: list[str], order: str
+) -> None:
+    status, output, errors = run(_FULL_SOCKET, order, *routers)
     assert (status, output) == (0, "ended\n"), errors
 
 

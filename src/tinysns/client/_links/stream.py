@@ -80,11 +80,13 @@ class Stream(ABC, Generic[Q, A]):
 
     def _end_sending(self, sending: asyncio.Task[None]) -> None:
         """Let a write end by itself: gRPC cannot cancel one that waits for a full socket."""
-        if self._is_connected and not sending.cancelling():
+        if not self._is_connected:
+            sending.cancel()
+        elif sending.cancelling():  # the event loop or the router ends, and the task does not wait for its write
+            _keep_if_stuck(self._call, sending)
+        else:
             self._tasks.let_end(sending)
             sending.add_done_callback(partial(_keep_if_stuck, self._call))
-        else:
-            sending.cancel()
 
     async def _send(self) -> None:
         # Not a request iterator: when one is cancelled, gRPC formats a traceback. That delays a failover by 1 to 3 ms.
