@@ -12,6 +12,8 @@ from tests.client.double import Service
 
 pytestmark = pytest.mark.seconds
 
+# On a busy machine, a call can wait for 5 s. Errors are still logged.
+_NO_WARNING_OF_WAITS = 'import logging; logging.getLogger("tinysns.client").setLevel(logging.ERROR)\n'
 _CHILDREN = 60
 _STARTS_CHILDREN = f"""
 import multiprocessing, sys
@@ -205,6 +207,7 @@ def routers() -> Iterator[list[str]]:
 
 def run(program: str, *arguments: str, **variables: str) -> tuple[int, str, str]:
     """Return exit status, output and standard error of a program."""
+    program = _NO_WARNING_OF_WAITS + program
     command = (sys.executable, "-W", "ignore:This process:DeprecationWarning", "-c", program, *arguments)
     done = subprocess.run(command, env=os.environ | variables, capture_output=True, text=True, timeout=300)
     return done.returncode, done.stdout, done.stderr
