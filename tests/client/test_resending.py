@@ -153,3 +153,17 @@ async def test_the_end_of_the_event_loop_sends_no_abandoned_write_again(cluster:
         await cancel(*client._tasks._running)  # as `asyncio.run` does, if the program has not closed its client
         assert [item.tries for item in session._outbox._on_the_way.values()] == [1]
         assert "wait for a link" not in [task.get_name() for task in asyncio.all_tasks()]
+
+
+async def test_the_end_of_the_event_loop_starts_no_wait_for_a_link(cluster: Cluster) -> None:
+    cluster.leader.takes_writes.clear()
+    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        session = client.session()
+        posting = asyncio.create_task(session.post("ada", "abandoned"))
+        await until(lambda: session._outbox.on_the_way)
+        await cluster.kill_masters()
+        await until(lambda: session._sender.task)
+        await cancel(posting, *client._tasks._running)
+        for _ in range(5):
+            await asyncio.sleep(0)
+        assert "wait for a link" not in [task.get_name() for task in asyncio.all_tasks()]

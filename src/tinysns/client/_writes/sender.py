@@ -110,8 +110,9 @@ class Sender:
             self._start()
 
     def note_caller_gone(self) -> None:
-        if self.state is State.WAITING and not self._has_callers and self not in self._masters.resends:
-            self._start()
+        if self._waits_for_nobody and self.task is not None:
+            # The end of the event loop cancels callers and tasks at once. A turn later, the task shows that.
+            self.task.get_loop().call_soon(self._end_wait, self.task)
 
     def close(self) -> None:
         self._become(State.CLOSED)
@@ -179,6 +180,17 @@ class Sender:
             self._masters.resends.ask_for_turn(self)
         else:
             self._become_resting()
+
+    @property
+    def _waits_for_nobody(self) -> bool:
+        return self.state is State.WAITING and not self._has_callers and self not in self._masters.resends
+
+    def _end_wait(self, task: asyncio.Task[None]) -> None:
+        if self._waits_for_nobody and self.task is task:
+            if task.done():
+                self._become(State.RESTING)
+            else:
+                self._start()
 
     def on_turn(self) -> None:
         if item := self._outbox.unnumbered:
