@@ -37,8 +37,9 @@ TEXT_BYTES = 16_000  # with the two above, about 1.5 GiB of log
 SETTINGS = {"master": {"retention_posts": 2000}, "slave": {"silence_seconds": 600.0}}
 VICTIMS = ("h2 master", "h3 master", "h2 master", "h3 master", "h3 slave")
 MAX_LOG_MIB = 250  # docs/operations.md, "Disk space"
-# By how much the mean of the last third may exceed that of the third before it.
-ALLOWED_GROWTH = {"files_mib": 32, "memory_mib": 12, "descriptors": 6, "threads": 3, "tasks": 6}
+# By how much the mean of the last third may exceed that of the third before it. The allocator keeps freed memory,
+# and each new peak adds to that: about 8 MiB in a master, while the memory in use stays level.
+ALLOWED_GROWTH = {"files_mib": 32, "memory_mib": 20, "descriptors": 6, "threads": 3, "tasks": 6}
 
 
 def size_mib(folder: Path) -> float:
