@@ -266,7 +266,7 @@ class Session:
         await asyncio.sleep(0)  # the callbacks of the last answers run first: callers count answers there
 
     async def close(self) -> None:
-        """Close the session. Unanswered writes fail, and are not sent again; await `drain` first to prevent that."""
+        """Close the session. Writes that callers wait for fail, unless you await `drain` first. None is sent again."""
         self.fail("the session was closed before the answer")
         if self._sender.task is not None:
             await asyncio.gather(self._sender.task, return_exceptions=True)
