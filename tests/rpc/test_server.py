@@ -304,3 +304,20 @@ async def test_an_unexpected_error_is_logged_with_its_traceback(caplog: pytest.L
     ):
         assert await channel.unary_unary("/test.Test/Wait")(b"").code() is grpc.StatusCode.UNKNOWN
     assert "in handler_with_a_bug" in caplog.text
+
+
+async def test_calls_that_fail_with_the_same_error_give_grpc_one_each(caplog: pytest.LogCaptureFixture) -> None:
+    """Otherwise, the first call that ends drops the traceback of the others. That crashes Python 3.11."""
+    shared = KeyError()
+
+    async def handler_with_a_shared_error(*_: object) -> None:
+        raise shared
+
+    async with (
+        serving("Wait", grpc.unary_unary_rpc_method_handler(handler_with_a_shared_error)) as (port,),
+        grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel,
+    ):
+        for _ in range(2):
+            assert await channel.unary_unary("/test.Test/Wait")(b"").code() is grpc.StatusCode.UNKNOWN
+    first, second = (record.exc_info[1] for record in caplog.records if record.exc_info)
+    assert first is not second

@@ -79,11 +79,16 @@ async def _serve(serve: Serve, parse: Callable[[bytes], Any] | None, request: An
                     await context.write(response)
         except CallFailed as e:
             await e.end(context, definite=True)
-    except BaseException as e:  # also a cancellation
+    except grpc.aio.InternalError as e:
         _drop_when_call_has_ended(e)
-        if not isinstance(e, grpc.aio.InternalError):
-            raise
         context.set_code(grpc.StatusCode.UNAVAILABLE)  # if the client is still there, it must not see a success
+    except (grpc.aio.BaseError, asyncio.CancelledError) as e:  # gRPC knows these, such as that of an abort
+        _drop_when_call_has_ended(e)
+        raise
+    except Exception as e:  # other calls can share this error, so gRPC gets one that only this call has
+        own = RuntimeError(f"{type(e).__name__}: {e}")
+        _drop_when_call_has_ended(own)
+        raise own from e
     return None
 
 
