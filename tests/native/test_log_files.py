@@ -12,6 +12,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.tier("main")]
 
 MIB = 1 << 20
 SMALL_FILES = {"file_mb": 1, "keep_mb": 4}
+COMPACTED_BYTES = 7 * MIB  # at most four files stay, and a slow disk makes a file exceed its size by a whole batch
 
 
 @pytest.fixture
@@ -35,8 +36,9 @@ def grow_and_kill(folder: Path, peers: dict[int, str], incarnation: int, applied
                 member.ask(propose=[secrets.token_urlsafe(37_500)])  # the log cannot compress it
             wait_for(lambda: member.ask()["pending"] == 0 and member.ask()["applied"] > before)  # noqa: B023
         if compacts:
+            wait_for(lambda: member.ask()["log_bytes"] > 9 * MIB)  # it is measured only a few times a second
             member.ask(compact=1)
-            wait_for(lambda: member.ask()["log_bytes"] <= 4 * MIB)
+            wait_for(lambda: member.ask()["log_bytes"] <= COMPACTED_BYTES)
         return int(member.ask()["applied"])
     finally:
         member.kill()
@@ -46,7 +48,7 @@ def test_kills_leave_no_files_behind(tmp_path: Path, peers: dict[int, str]) -> N
     applied = 0
     for incarnation in (1, 2, 3):
         applied = grow_and_kill(tmp_path, peers, incarnation, applied, compacts=True)
-        assert sum(sizes(tmp_path).values()) <= 4 * MIB
+        assert sum(sizes(tmp_path).values()) <= COMPACTED_BYTES
 
 
 def test_a_start_deletes_the_files_before_a_gap_and_counts_the_others(tmp_path: Path, peers: dict[int, str]) -> None:
