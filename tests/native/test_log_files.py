@@ -71,3 +71,11 @@ def test_a_log_that_has_lost_a_file_keeps_all_others(tmp_path: Path, peers: dict
     with pytest.raises(raftnode.Unusable):
         Member(tmp_path, 1, peers, 2, applied, **SMALL_FILES)
     assert set(sizes(tmp_path)) == names
+
+
+def test_a_file_with_another_name_is_no_gap(tmp_path: Path, peers: dict[int, str]) -> None:
+    (tmp_path / "1" / "99.raftlog").touch()
+    names = set(sizes(tmp_path))
+
+    with running(Member(tmp_path, 1, peers)):
+        assert names <= set(sizes(tmp_path))

@@ -11,13 +11,19 @@ use std::path::{Path, PathBuf};
 /// The ends of the names, after the number and its dot.
 const KINDS: [&str; 3] = ["raftlog", "rewrite", "raftlog.reserved"];
 
+const DIGITS: usize = 16;
+
+/// raft-engine ignores a name with fewer digits. Such a file must not look like a gap.
+fn number_in(name: &str, kind: &str) -> Option<u64> {
+    name.strip_suffix(kind)?.strip_suffix('.').filter(|digits| digits.len() == DIGITS)?.parse().ok()
+}
+
 /// Returns the files of one kind with their numbers, the oldest first.
 fn list(folder: &Path, kind: &str) -> Result<Vec<(u64, PathBuf)>> {
     let mut files = Vec::new();
     for file in fs::read_dir(folder)? {
         let file = file?;
-        let number =
-            file.file_name().to_str().and_then(|name| name.strip_suffix(kind)?.strip_suffix('.')?.parse().ok());
+        let number = file.file_name().to_str().and_then(|name| number_in(name, kind));
         files.extend(number.map(|number| (number, file.path())));
     }
     files.sort_unstable();
