@@ -122,6 +122,12 @@ def test_a_backup_removes_the_copies_of_interrupted_ones_only(host: Host) -> Non
     assert {(path.suffix, path.read_text()) for path in host.backups.iterdir()} == {(".db", "posts\n")}
 
 
+@pytest.mark.parametrize(("mount_of", "needed_mb"), [("/", 10), ("$2", 20)], ids=["one mount", "two mounts"])
+def test_an_upload_counts_twice_between_two_mounts_of_one_disk(host: Host, mount_of: str, needed_mb: int) -> None:
+    script = f'. roles/cluster/files/room.sh; df() {{ echo "{mount_of}"; }}; moving_mb 10 "$@"'
+    assert int(subprocess.check_output(("sh", "-c", script, "sh", host.room, host.data), cwd=REPOSITORY)) == needed_mb
+
+
 @pytest.mark.tier("long")  # three runs of Ansible
 def test_a_restore_keeps_the_reserve_and_leaves_no_upload(host: Host) -> None:
     (file := host.folder / "file.db").write_text("the upload")

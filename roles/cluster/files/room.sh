@@ -26,3 +26,14 @@ database_mb() {
   free_pages=$(od -An -tu4 --endian=big -j36 -N4 "$database") || return
   echo $((($(stat -c %s "$database") - free_pages * 4096) / 1048576 + 1))
 }
+
+# Prints the room that moving a file takes on the disk of its target. Between two mounts of one disk, the move is a
+# copy, and that disk holds the file twice: moving_mb SIZE FROM_FOLDER TO_FOLDER
+moving_mb() {
+  if [ "$(stat -Lc %d "$2")" = "$(stat -Lc %d "$3")" ] &&
+    [ "$(df --output=target "$2")" != "$(df --output=target "$3")" ]; then
+    echo $(($1 * 2))
+  else
+    echo "$1"
+  fi
+}

@@ -1,4 +1,4 @@
-# Part of playbooks/restore.yml: uploads `master_copy_src` of `master_copy_mb` to `master_copy_dest`, and runs
+# Part of playbooks/restore.yml: uploads `master_copy_src` of `master_upload_mb` to `master_copy_dest`, and runs
 # `master_copy_command` with that path as its last word. The command moves the file away.
 - name: Remove the upload of an interrupted restore
   ansible.builtin.file:
@@ -10,11 +10,15 @@
   block:
     - name: Create a folder for the upload
       ansible.builtin.import_tasks: room.yml
+      vars:
+        master_copy_mb: "{{ master_upload_mb }}"
 
     - name: Require room beside the data
       ansible.builtin.import_tasks: require_room.yml
       vars:
         master_copy_folder: "{{ master_copy_dest | dirname }}"
+        master_copy_mb: >-
+          $(moving_mb {{ master_upload_mb }} {{ master_room_parent | quote }} {{ master_copy_folder | quote }})
         master_no_room: >-
           make room. To delete the present data first, see "Move to a new cluster" in docs/operations.md.
 
