@@ -4,6 +4,7 @@ import asyncio
 import gc
 import json
 import os
+import weakref
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
@@ -42,6 +43,8 @@ def _large_garbage() -> list[str]:
 
 
 def _is_large(thing: object) -> bool:
+    if type(thing) in weakref.ProxyTypes:  # `isinstance` raises an error for a dead one
+        return False
     if isinstance(thing, Message):
         return thing.ByteSize() >= LARGE_BYTES
     return isinstance(thing, bytes | str) and len(thing) >= LARGE_BYTES
@@ -49,8 +52,8 @@ def _is_large(thing: object) -> bool:
 
 async def _serve(answer: Callable[[], object]) -> None:
     def on_connection(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        writer.write(json.dumps(answer()).encode())
-        writer.close()
+        with closing(writer):  # after an error, the test must fail instead of waiting
+            writer.write(json.dumps(answer()).encode())
 
     await asyncio.start_unix_server(on_connection, host_folder().parent / f"{os.getpid()}.sock")
 
