@@ -36,7 +36,7 @@ POSTS_PER_ROUND = 400
 TEXT_BYTES = 16_000  # with the two above, about 1.5 GiB of log
 SETTINGS = {"master": {"retention_posts": 2000}, "slave": {"silence_seconds": 600.0}}
 VICTIMS = ("h2 master", "h3 master", "h2 master", "h3 master", "h3 slave")
-MAX_LOG_MIB = 250  # docs/operations.md, "Disk space"
+MAX_LOG_MIB = 250  # docs/operations.md, "Disk space"; a copy of this small database needs little more
 # By how much the mean of the last third may exceed that of the third before it. The allocator keeps freed memory,
 # and each new peak adds to that: about 8 MiB in a master, while the memory in use stays level.
 ALLOWED_GROWTH = {"files_mib": 32, "memory_mib": 20, "descriptors": 6, "threads": 3, "tasks": 6}

@@ -73,8 +73,9 @@ def test_a_log_that_has_lost_a_file_keeps_all_others(tmp_path: Path, peers: dict
     assert set(sizes(tmp_path)) == names
 
 
-def test_a_file_with_another_name_is_no_gap(tmp_path: Path, peers: dict[int, str]) -> None:
+def test_names_that_raft_engine_ignores_are_no_gap(tmp_path: Path, peers: dict[int, str]) -> None:
     (tmp_path / "1" / "99.raftlog").touch()
+    (tmp_path / "1" / f"{99:016}.raftlog").mkdir()
     names = set(sizes(tmp_path))
 
     with running(Member(tmp_path, 1, peers)):

@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, RwLock};
 
 use raft::eraftpb::{ConfState, Entry, HardState, SnapshotMetadata};
+use raft_engine::internals::LogQueue;
 use raft_engine::{Command, Config, Engine, Error, LogBatch, MessageExt, ReadableSize, RecoveryMode};
 use rustix::fs::{fadvise, Advice};
 use tinysns_member::{Archive, NodeId, Proofs, Records, Unusable, Write};
@@ -163,7 +164,9 @@ impl Log {
 
     /// Call this after all checks: in a damaged log, the abandoned files can hold data.
     pub fn delete_abandoned_files(&self) -> Result<(), StartError> {
-        log_files::delete_abandoned(&self.path).map_err(|error| no_access(&self.path, &error))
+        let first = |queue| self.with(|engine| Ok(engine.file_span(queue).0)).unwrap_or(0);
+        log_files::delete_abandoned(&self.path, first(LogQueue::Append), first(LogQueue::Rewrite))
+            .map_err(|error| no_access(&self.path, &error))
     }
 
     /// Refuses this log from the next start on, for this reason.

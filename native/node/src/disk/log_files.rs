@@ -9,31 +9,31 @@ use std::io::Result;
 use std::path::{Path, PathBuf};
 
 /// The ends of the names, after the number and its dot.
-const KINDS: [&str; 3] = ["raftlog", "rewrite", "raftlog.reserved"];
+const APPENDED: &str = "raftlog";
+const REWRITTEN: &str = "rewrite";
+const FOR_REUSE: &str = "raftlog.reserved";
 
 const DIGITS: usize = 16;
 
-/// raft-engine ignores a name with fewer digits. Such a file must not look like a gap.
-fn number_in(name: &str, kind: &str) -> Option<u64> {
-    name.strip_suffix(kind)?.strip_suffix('.').filter(|digits| digits.len() == DIGITS)?.parse().ok()
-}
-
-/// Returns the files of one kind with their numbers, the oldest first.
+/// Returns the files of one kind, with their numbers.
 fn list(folder: &Path, kind: &str) -> Result<Vec<(u64, PathBuf)>> {
     let mut files = Vec::new();
     for file in fs::read_dir(folder)? {
-        let file = file?;
-        let number = file.file_name().to_str().and_then(|name| number_in(name, kind));
-        files.extend(number.map(|number| (number, file.path())));
+        let path = file?.path();
+        files.extend(number_in(&path, kind).filter(|_| path.is_file()).map(|number| (number, path)));
     }
-    files.sort_unstable();
     Ok(files)
+}
+
+fn number_in(path: &Path, kind: &str) -> Option<u64> {
+    let digits = path.file_name()?.to_str()?.strip_suffix(kind)?.strip_suffix('.')?;
+    digits.parse().ok().filter(|_| digits.len() == DIGITS)
 }
 
 /// No other thread may delete files at the same time.
 pub fn total_bytes(folder: &Path) -> Result<u64> {
     let mut bytes = 0;
-    for kind in KINDS {
+    for kind in [APPENDED, REWRITTEN, FOR_REUSE] {
         for (_, path) in list(folder, kind)? {
             bytes += fs::metadata(path)?.len();
         }
@@ -41,16 +41,14 @@ pub fn total_bytes(folder: &Path) -> Result<u64> {
     Ok(bytes)
 }
 
-/// Call this only for an open log that has passed its checks. In a log that has lost a file, the ones before the gap
-/// hold data.
-pub fn delete_abandoned(folder: &Path) -> Result<()> {
-    for kind in KINDS {
-        let files = list(folder, kind)?;
-        let abandoned = match kind {
-            "raftlog.reserved" => files.len(), // they wait for a reuse
-            _ => files.windows(2).rposition(|pair| pair[0].0 + 1 != pair[1].0).map_or(0, |before_gap| before_gap + 1),
-        };
-        files[..abandoned].iter().try_for_each(|(_, path)| fs::remove_file(path))?;
+/// Deletes the files before the first ones that raft-engine has opened, and all that wait for a reuse.
+pub fn delete_abandoned(folder: &Path, first_appended: u64, first_rewritten: u64) -> Result<()> {
+    for (kind, first_used) in [(APPENDED, first_appended), (REWRITTEN, first_rewritten), (FOR_REUSE, u64::MAX)] {
+        for (number, path) in list(folder, kind)? {
+            if number < first_used {
+                fs::remove_file(path)?;
+            }
+        }
     }
     Ok(())
 }
