@@ -155,7 +155,8 @@ async def test_the_end_of_the_event_loop_sends_no_abandoned_write_again(cluster:
         assert "wait for a link" not in [task.get_name() for task in asyncio.all_tasks()]
 
 
-async def test_the_end_of_the_event_loop_starts_no_wait_for_a_link(cluster: Cluster) -> None:
+@pytest.mark.parametrize("turns_earlier", [0, 1])
+async def test_the_end_of_the_event_loop_starts_no_wait_for_a_link(cluster: Cluster, turns_earlier: int) -> None:
     cluster.leader.takes_writes.clear()
     async with Client(cluster.router_addresses, limits=PATIENT) as client:
         session = client.session()
@@ -163,7 +164,10 @@ async def test_the_end_of_the_event_loop_starts_no_wait_for_a_link(cluster: Clus
         await until(lambda: session._outbox.on_the_way)
         await cluster.kill_masters()
         await until(lambda: session._sender.task)
-        await cancel(posting, *client._tasks._running)
+        posting.cancel()
+        for _ in range(turns_earlier):  # the program cancels the caller as its last step
+            await asyncio.sleep(0)
+        await cancel(*client._tasks._running)
         for _ in range(5):
             await asyncio.sleep(0)
         assert "wait for a link" not in [task.get_name() for task in asyncio.all_tasks()]

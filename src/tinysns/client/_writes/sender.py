@@ -185,10 +185,12 @@ class Sender:
     def _waits_for_nobody(self) -> bool:
         return self.state is State.WAITING and not self._has_callers and self not in self._masters.resends
 
-    def _end_wait(self, task: asyncio.Task[None]) -> None:
+    def _end_wait(self, task: asyncio.Task[None], is_repeated: bool = False) -> None:
         if self._waits_for_nobody and self.task is task:
             if task.done():
                 self._become(State.RESTING)
+            elif task.cancelling() and not is_repeated:  # by the end of the event loop, or only by a time limit
+                task.get_loop().call_soon(self._end_wait, task, True)
             else:
                 self._start()
 
