@@ -138,6 +138,26 @@ async def main():
     await has_written.wait()
 asyncio.run(main())
 """
+_LOOPS_END_DURING_A_WRITE = """
+import asyncio, sys
+from tinysns.client import Client, Limits
+import grpc
+async def work(is_writing):
+    async def write_forever(*_):
+        is_writing.set()
+        await asyncio.Event().wait()
+    grpc.aio._call.StreamStreamCall.write = write_forever
+    async with Client(sys.argv[1:], limits=Limits(deadline_seconds=60, try_seconds=60, connect_seconds=60)) as client:
+        await client.user("ada").login()
+async def main():
+    is_writing = asyncio.Event()
+    task = asyncio.create_task(work(is_writing))
+    await is_writing.wait()
+for _ in range(8):
+    asyncio.run(main())
+from tinysns.client._links import stream
+print(len(stream._stuck_calls))
+"""
 _COUNTS_DESCRIPTORS = """
 import asyncio, gc, os, sys
 from tinysns.client import Client, Limits
@@ -238,6 +258,11 @@ def test_a_child_that_is_forked_after_close_does_not_hang(routers: list[str]) ->
 def test_close_does_not_wait_for_the_tasks_that_the_end_of_the_loop_holds(routers: list[str]) -> None:
     status, _, errors = run(_CLIENT_IN_A_BACKGROUND_TASK, *routers)
     assert status == 0, errors
+
+
+def test_loops_that_end_during_a_write_keep_only_one_call(routers: list[str]) -> None:
+    status, output, errors = run(_LOOPS_END_DURING_A_WRITE, *routers)
+    assert (status, output) == (0, "1\n"), errors
 
 
 def test_closed_clients_keep_no_descriptors(routers: list[str]) -> None:

@@ -115,5 +115,5 @@ class Stream(ABC, Generic[Q, A]):
 
 def _keep_if_stuck(call: object, sending: asyncio.Task[None]) -> None:
     """Keep a call whose write outlives the event loop. When Python frees the last call, gRPC waits for all writes."""
-    if sending.cancelling():
+    if sending.cancelling() and not _stuck_calls:  # one is enough: no other call can be the last
         _stuck_calls.append(call)
