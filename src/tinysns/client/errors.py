@@ -66,8 +66,8 @@ class Definite(SnsError):
 class Indefinite(SnsError):
     """The call may have taken effect, or may still do so.
 
-    If it lacks an answer, an open client sends it again as soon as a master serves. So a read that does not find a post
-    proves nothing. To repeat a post safely, give it a key from the first try on.
+    If it lacks an answer, its session sends it again as soon as a master serves, until the session is closed. So a read
+    that does not find a post proves nothing. To repeat a post safely, give it a key from the first try on.
     """
 
     definite = False
