@@ -27,21 +27,22 @@ def test_a_crash_during_the_start_is_in_the_recent_log(tmp_path: Path) -> None:
     assert ["No space left on device" in entry.text for entry in recent_log.read(tmp_path)] == [True]
 
 
-GARBAGE = """
+FAILING_CALLS = """
 import asyncio, sys
 import grpc
 from tinysns.local.ports import free_ports
-from tinysns.rpc.server import Server
+from tinysns.rpc.server import Health, Server
 from tinysns.runtime.process import run
 
 async def main(_):
+    Health.Check = lambda *_: 1 / 0
     (port,) = free_ports(1)
     server = Server()
     await server.start([f"127.0.0.1:{port}"], ())
     async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:
-        for _ in range(20):
+        for request in [b"\\xff", b""] * 20:
             try:
-                await channel.unary_unary("/grpc.health.v1.Health/Check")(b"\\xff")
+                await channel.unary_unary("/grpc.health.v1.Health/Check")(request)
             except grpc.aio.AioRpcError:
                 pass
     await server.stop(0)
@@ -50,7 +51,9 @@ sys.exit(run("master", main))
 """
 
 
-def test_unreadable_calls_do_not_fill_the_journal() -> None:
-    ended = subprocess.run((sys.executable, "-c", GARBAGE), capture_output=True, text=True, timeout=120)
+def test_unreadable_calls_are_not_logged_and_failing_ones_do_not_fill_the_journal() -> None:
+    ended = subprocess.run((sys.executable, "-c", FAILING_CALLS), capture_output=True, text=True, timeout=120)
     assert ended.returncode == 0, ended.stderr
     assert ended.stderr.count("ERROR master grpc._cython.cygrpc: ") == 1
+    assert "ZeroDivisionError" in ended.stderr
+    assert "DecodeError" not in ended.stderr
