@@ -102,3 +102,21 @@ async def test_large_lists_are_encoded_in_pieces_and_off_the_event_loop(
     info = (await master.course.call("GetFollowerInfo")).info
     assert info.keys() == {"star", *fans}
     assert [len(piece) for piece in pieces] == [2, 2, 2] + [2, 2, 1] + [2, 2, 2] * 3
+
+
+async def test_an_error_is_not_logged_because_one_of_its_callers_has_left(caplog: pytest.LogCaptureFixture) -> None:
+    may_fail = asyncio.Event()
+
+    async def fail() -> None:
+        await may_fail.wait()
+        raise KeyError
+
+    flight = SingleFlight(fail)
+    leaving, staying = (asyncio.create_task(flight.get()) for _ in range(2))
+    await asyncio.sleep(0)
+    leaving.cancel()
+    await asyncio.wait((leaving,))
+    may_fail.set()
+    with pytest.raises(KeyError):
+        await staying
+    assert not caplog.records

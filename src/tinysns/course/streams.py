@@ -22,7 +22,7 @@ from tinysns.course.interfaces import Interface
 from tinysns.domain.names import Refused, check_name, check_texts
 from tinysns.rpc.failures import CallFailed, unknown_user
 from tinysns.rpc.raw import Context, receive, receive_first
-from tinysns.runtime.tasks import Tasks
+from tinysns.runtime.tasks import Tasks, result_of
 from tinysns.wire.csce438.sns_pb2 import Message
 
 BACKLOG_POSTS = 20
@@ -81,7 +81,7 @@ class Streams:
             # The headers confirm that the timeline is open: later posts are live, not in the backlog.
             headers = asyncio.ensure_future(context.send_initial_metadata(()))
             try:
-                await asyncio.shield(headers)
+                await result_of(headers)
             finally:  # gRPC cannot end a call while it sends the headers
                 await asyncio.gather(headers, return_exceptions=True)
             for message in backlog:

@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 
 from tinysns.domain.writes import Answer, Effect, Outcome
+from tinysns.runtime.tasks import result_of
 
 Name = tuple[int, int]
 """(session, number)"""
@@ -117,7 +118,7 @@ class Reads:
             loop = asyncio.get_running_loop()
             self._batch = loop.create_future()
             loop.call_soon(self._ask_for_all)
-        await asyncio.shield(self._batch)
+        await result_of(self._batch)
 
     def confirmed(self, tickets: Sequence[int], index: int) -> None:
         """Let the reads of these tickets continue when the state has reached `index`."""

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Generic, TypeVar
 
-from tinysns.runtime.tasks import start_task
+from tinysns.runtime.tasks import result_of, start_task
 
 T = TypeVar("T")
 
@@ -22,7 +22,7 @@ class SingleFlight(Generic[T]):
         """Return the next result. Raise what `make` raises."""
         if self._next is None:
             self._next = start_task("make a shared result", self._make_next())
-        return await asyncio.shield(self._next)
+        return await result_of(self._next)
 
     async def _make_next(self) -> T:
         async with self._one_at_a_time:

@@ -111,6 +111,16 @@ async def cancel(*tasks: asyncio.Task[Any]) -> None:
         await asyncio.wait(running, timeout=CANCEL_AGAIN_SECONDS)
 
 
+async def result_of(shared: asyncio.Future[T]) -> T:
+    """Wait for a future that must outlast a cancellation of the caller.
+
+    From Python 3.14 on, `asyncio.shield` would log each later error of that future, even one that is handled.
+    """
+    if not shared.done():
+        await asyncio.wait((shared,))
+    return shared.result()
+
+
 async def readable(descriptor: int) -> None:
     """Wait for data on a pipe or terminal, or for the end of the process of a pidfd."""
     loop, ready = asyncio.get_running_loop(), asyncio.Event()
