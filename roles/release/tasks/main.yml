@@ -31,7 +31,7 @@
           room, and run the same playbook again.
         quiet: true
       vars:
-        release_measured: "{{ release_room.stdout | regex_findall('room ([0-9]+) ([0-9]+)') | last }}"
+        release_measured: "{{ release_room.stdout | regex_findall('room ([0-9]+ [0-9]+)') | last | split }}"
         release_free_mb: "{{ release_measured[0] }}"
         release_kept_mb: "{{ release_measured[1] }}"
         release_size_mb: "{{ 80 if cluster_seen.service_python.path else 240 }}"
