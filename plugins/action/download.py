@@ -20,7 +20,9 @@ from ansible.plugins.action import ActionBase
 
 _CHUNK_BYTES = 8 << 20
 _MARK = "<tinysns-download>"  # separates our output from that of login scripts
-_PREFIX, _SUFFIX, _DRAFT = ".tinysns-", ".part", "draft"
+_PREFIX = ".tinysns-"
+_SUFFIX = ".part"
+_DRAFT = "draft"
 
 
 @contextlib.contextmanager

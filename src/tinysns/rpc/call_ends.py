@@ -1,4 +1,4 @@
-"""End each call of a server in one place, so that it gets its status and leaves nothing behind.
+"""Surround each call of a server, so that an error ends it with a status and leaves nothing behind.
 
     the handler                                 the call
     raises CallFailed                           ends with that status, which is definite by default
@@ -93,7 +93,10 @@ async def _serve(serve: Serve, parse: Callable[[bytes], Any] | None, request: An
 
 
 def _drop_when_call_has_ended(error: BaseException) -> None:
-    """Not earlier: gRPC's compiled code crashes the process if an error loses its traceback while it handles that."""
+    """Drop the error's tracebacks after gRPC's task has ended.
+
+    gRPC's compiled code crashes the process if an error loses its traceback while gRPC handles it.
+    """
     task = asyncio.current_task()
     assert task is not None
     task.add_done_callback(lambda _: drop_tracebacks(error))
