@@ -6,7 +6,7 @@ from pathlib import Path
 from tinysns.domain import names, writes
 from tinysns.rpc import channels, raw, server
 from tinysns.rpc.server import MAX_CONNECTIONS
-from tinysns.service import feed
+from tinysns.service.timelines import feed
 
 ROOT = Path(__file__).parents[1]
 

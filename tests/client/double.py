@@ -27,8 +27,8 @@ from tinysns.local.ports import free_ports
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.failures import CallFailed, abort
 from tinysns.rpc.server import Server
-from tinysns.service.news import Delivery, Ended
-from tinysns.service.shared_stream import SharedStream
+from tinysns.service.timelines.news import Delivery, Ended
+from tinysns.service.timelines.shared_stream import SharedStream
 from tinysns.wire.v1 import (
     master_pb2,
     master_pb2_grpc,
@@ -118,7 +118,7 @@ class _Message(Delivery):
 
 
 class _Feed:
-    """Stands for service.feed.Feed, with a task for each timeline."""
+    """Stands for service.timelines.feed.Feed, with a task for each timeline."""
 
     def __init__(self, master: "Master") -> None:
         self._master, self._news = master, asyncio.Queue()

@@ -10,7 +10,8 @@ from tests.service.support import Member, NativeTimeline, fails
 from tests.waiting import until
 from tinysns.course.interfaces import interfaces
 from tinysns.course.texts import DIALECTS, SPRING2019
-from tinysns.service import call_limits, course_backend, queries
+from tinysns.service import call_limits, course_backend
+from tinysns.service.reads import queries
 from tinysns.wire.v1 import sns_pb2
 
 JOIN = {"Follow": "Join", "UnFollow": "Leave"}

@@ -2,7 +2,7 @@
 
 from tinysns.course.interfaces import interfaces
 from tinysns.course.texts import SPRING2019
-from tinysns.service.batches import Batch
+from tinysns.service.timelines.batches import Batch
 from tinysns.storage.lookups import StoredPost
 
 BY_NAME = {interface.service: interface for interface in interfaces(SPRING2019)}

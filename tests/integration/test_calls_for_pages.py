@@ -12,7 +12,7 @@ import pytest
 
 from tinysns.client import Client, Definite, DeletedPost, Indefinite, Reason, SnsError, Timeline, User
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
-from tinysns.service.opening import FIRST_PAGE_POSTS
+from tinysns.service.timelines.opening import FIRST_PAGE_POSTS
 
 pytestmark = pytest.mark.cluster
 

@@ -23,10 +23,10 @@ from tinysns.replication.interface import NotServing
 from tinysns.replication.replica import Replica
 from tinysns.service.call_limits import CallFailed
 from tinysns.service.counters import Counters
-from tinysns.service.fanout import Hub
-from tinysns.service.feed import Timelines
-from tinysns.service.news import Delivery, Ended
-from tinysns.service.queries import Queries
+from tinysns.service.reads.queries import Queries
+from tinysns.service.timelines.feed import Timelines
+from tinysns.service.timelines.hub import Hub
+from tinysns.service.timelines.news import Delivery, Ended
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 

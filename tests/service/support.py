@@ -26,8 +26,8 @@ from tinysns.rpc.failures import info
 from tinysns.rpc.server import Handlers
 from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
-from tinysns.service.opening import read_opening
 from tinysns.service.services import Services
+from tinysns.service.timelines.opening import read_opening
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import sns_pb2, sns_pb2_grpc

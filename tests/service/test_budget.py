@@ -10,11 +10,11 @@ import pytest
 
 from tests.service.support import Member
 from tests.service.test_deletions import delete, next_message, post
-from tests.service.test_fanout import World
+from tests.service.test_hub import World
 from tests.waiting import until
 from tinysns.domain.writes import Follow, Login, Post, Register
-from tinysns.service import budget
 from tinysns.service.course_backend import LocalService
+from tinysns.service.timelines import budget
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 LIMIT_BYTES = 512 * 1024

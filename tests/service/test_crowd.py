@@ -17,10 +17,10 @@ from tinysns.client import Client, Limits
 from tinysns.domain import pace
 from tinysns.rpc.failures import info, retry_seconds
 from tinysns.runtime.waker import WAKES_PER_TURN, Waker
-from tinysns.service import read_queue
-from tinysns.service.opening import read_opening
-from tinysns.service.shared_stream import SharedStream
-from tinysns.service.timeline import Timeline
+from tinysns.service.timelines import read_queue
+from tinysns.service.timelines.opening import read_opening
+from tinysns.service.timelines.shared_stream import SharedStream
+from tinysns.service.timelines.timeline import Timeline
 from tinysns.wire.v1 import sns_pb2
 
 CLIENTS = 24

@@ -3,7 +3,8 @@
 import pytest
 
 from tests.service.support import Member, NativeTimeline
-from tinysns.service.message_size import MAX_BYTES, MIN_BYTES, MessageSize
+from tinysns.service.timelines import message_size
+from tinysns.service.timelines.message_size import MAX_BYTES, MIN_BYTES, MessageSize
 
 
 @pytest.mark.parametrize(("kbit", "expected_bytes"), [(256, MIN_BYTES), (2_000, 39_000), (100_000, MAX_BYTES)])
@@ -40,7 +41,7 @@ async def test_live_and_stored_posts_begin_in_short_messages(master: Member, tex
 
 
 async def test_messages_grow_while_a_stream_takes_them(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tinysns.service.message_size._RECENT_SECONDS", 3600.0)  # a busy machine is like a slow line
+    monkeypatch.setattr(message_size, "_RECENT_SECONDS", 3600.0)  # a busy machine is like a slow line
     await master.login("ann", "bob")
     await master.follow("bob", "ann")
     async with NativeTimeline(master, "bob") as live:

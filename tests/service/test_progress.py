@@ -3,7 +3,7 @@
 import pytest
 
 from tinysns.domain.positions import end_of, position_at
-from tinysns.service.progress import Progress
+from tinysns.service.timelines.progress import Progress
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 

@@ -12,8 +12,8 @@ import pytest
 
 from tests.storage.logs import CLUSTER, Log
 from tinysns.rpc.failures import CallFailed, unknown_user
-from tinysns.service import query_runner
-from tinysns.service.query_runner import QueryRunner
+from tinysns.service.reads import query_runner
+from tinysns.service.reads.query_runner import QueryRunner
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 

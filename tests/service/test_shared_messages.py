@@ -15,8 +15,8 @@ from tinysns.client._reads.cursor import Cursor
 from tinysns.client._reads.timeline import State, Subscription
 from tinysns.client.waits import Waits
 from tinysns.runtime.tasks import Tasks
-from tinysns.service import message_size
-from tinysns.service.shared_stream import MAX_MORE_ORDERS
+from tinysns.service.timelines import message_size
+from tinysns.service.timelines.shared_stream import MAX_MORE_ORDERS
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineNews, TimelineOrder, TimelineRequest
 
 Stream = grpc.aio.StreamStreamCall

@@ -10,8 +10,9 @@ from google.protobuf.message import Message
 from tests.service.support import Member
 from tests.waiting import until
 from tinysns.runtime.single_flight import SingleFlight
-from tinysns.service import course_backend, queries, query_runner, v1
-from tinysns.service.queries import in_pieces
+from tinysns.service import course_backend, v1
+from tinysns.service.reads import queries, query_runner
+from tinysns.service.reads.queries import in_pieces
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2 as v1_pb2
 

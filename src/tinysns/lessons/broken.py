@@ -19,7 +19,7 @@ from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Answer, Command, Outcome, Post
 from tinysns.master.__main__ import main as run_master
 from tinysns.replication.replica import Replica
-from tinysns.service.timeline import Sources, Timeline
+from tinysns.service.timelines.timeline import Sources, Timeline
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 _submit, _start_timeline = Replica.submit, Timeline.__init__

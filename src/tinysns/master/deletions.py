@@ -17,9 +17,9 @@ from tinysns.replication.replica import Replica
 from tinysns.rpc.failures import unknown_user
 from tinysns.rpc.raw import Context, parse
 from tinysns.rpc.tls import OPERATOR, holder
-from tinysns.service.admission import check_token, proof_of
 from tinysns.service.call_limits import errors_answered, time_limit
-from tinysns.service.queries import Queries
+from tinysns.service.reads.admission import check_token, proof_of
+from tinysns.service.reads.queries import Queries
 from tinysns.service.v1 import SERVICE
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1.sns_pb2 import DeletePostReply, DeletePostRequest

@@ -9,11 +9,11 @@ from tinysns.replication.interface import NotServing, Overloaded, Submitter
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
-from tinysns.service.admission import admit
 from tinysns.service.call_limits import failed, joined_if_fitting, time_limit, timed_out
-from tinysns.service.feed import Feed, Timelines
-from tinysns.service.news import Delivery, Ended
-from tinysns.service.queries import in_pieces
+from tinysns.service.reads.admission import admit
+from tinysns.service.reads.queries import in_pieces
+from tinysns.service.timelines.feed import Feed, Timelines
+from tinysns.service.timelines.news import Delivery, Ended
 from tinysns.storage.lookups import Lookups, Neighbours
 from tinysns.storage.pages import Names
 from tinysns.wire.csce438.sns_pb2 import ListReply, MapReply

@@ -8,9 +8,9 @@ from tinysns.runtime.tasks import Tasks
 from tinysns.service import v1
 from tinysns.service.counters import Counters
 from tinysns.service.course_backend import LocalService
-from tinysns.service.fanout import Hub
-from tinysns.service.feed import Timelines
-from tinysns.service.queries import Queries
+from tinysns.service.reads.queries import Queries
+from tinysns.service.timelines.feed import Timelines
+from tinysns.service.timelines.hub import Hub
 from tinysns.storage.lookups import Lookups
 
 

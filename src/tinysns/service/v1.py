@@ -13,13 +13,13 @@ from tinysns.replication.interface import Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.rpc.failures import unknown_user
 from tinysns.rpc.raw import Context, parse
-from tinysns.service import pages
-from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import errors_answered, joined_if_fitting, time_limit
-from tinysns.service.feed import Feed, Timelines
-from tinysns.service.news import Delivery, Ended
-from tinysns.service.queries import in_pieces
-from tinysns.service.shared_stream import SharedStream
+from tinysns.service.reads import pages
+from tinysns.service.reads.admission import proof_of
+from tinysns.service.reads.queries import in_pieces
+from tinysns.service.timelines.feed import Feed, Timelines
+from tinysns.service.timelines.news import Delivery, Ended
+from tinysns.service.timelines.shared_stream import SharedStream
 from tinysns.service.write_stream import WriteStream
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2

@@ -30,9 +30,9 @@ from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse, receive, receive_first
 from tinysns.rpc.tls import OPERATOR, holder
 from tinysns.runtime.garbage import drop_tracebacks
-from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import overloaded, time_limit, timed_out
-from tinysns.service.fanout import Hub
+from tinysns.service.reads.admission import proof_of
+from tinysns.service.timelines.hub import Hub
 from tinysns.wire.v1 import sns_pb2
 
 # Limits for the unanswered writes of one stream. A full stream is not read, and gRPC's flow control stops the client.

@@ -23,7 +23,7 @@ from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import Answer, Command, Login, Outcome, Post, Write
 from tinysns.rpc.failures import CallFailed
 from tinysns.runtime.process import Process
-from tinysns.service.batches import Batch, Item
+from tinysns.service.timelines.batches import Batch, Item
 from tinysns.wire.csce438.sns_pb2 import Message
 from tinysns.wire.v1.master_pb2 import MasterStatus
 from tinysns.wire.v1.sns_pb2 import ListRequest, TimelineRequest
@@ -78,7 +78,7 @@ def repeat_post(right: Right, self: Replica, command: Command) -> asyncio.Future
     return right(self, command)
 
 
-@bug("master", "tinysns.service.fanout:Subscription.offer")
+@bug("master", "tinysns.service.timelines.hub:Subscription.offer")
 def skip_post(right: Right, self: object, item: Item) -> None:
     """Leave one stored post out of the open timelines."""
     if not (isinstance(item, Batch) and any(post.text.endswith(f"-w1/{SKIPPED_POST}") for post in item.posts)):
@@ -216,7 +216,7 @@ def unfollow_the_past(right: Right, self: Ledger, user: str, target: str, positi
     return outcome
 
 
-@bug("master", "tinysns.service.audience:Audience.apply_follow")
+@bug("master", "tinysns.service.timelines.audience:Audience.apply_follow")
 def ignore_follows(*_: object) -> None:
     """Keep the authors of an open timeline as they were when it opened. Lists and stored timelines stay right."""
 
@@ -318,7 +318,7 @@ def crash_slave_between_faults(right: Right, self: Process) -> None:
         _when(lambda: _is_recorded("fault", "recovered_ns"), lambda: _crash_once("slave"))
 
 
-@bug("master", "tinysns.service.timeline:Timeline.__init__")
+@bug("master", "tinysns.service.timelines.timeline:Timeline.__init__")
 def crash_at_full_read(right: Right, self: object, sources: object, request: TimelineRequest, *rest: object) -> None:
     """Crash the first master from which the runner reads all posts, after the last window."""
     if request.until_now:

@@ -15,10 +15,10 @@ from dataclasses import dataclass, field
 
 from tinysns.domain.writes import Effect, Follow, Outcome, Post, Register, Unfollow, user_of
 from tinysns.replication.interface import NotServing
-from tinysns.service import message_size
-from tinysns.service.audience import Audience, Follower, Following, Follows
-from tinysns.service.batches import Deleted, Item, split, take_message, whole_index_before
-from tinysns.service.budget import Budget
+from tinysns.service.timelines import message_size
+from tinysns.service.timelines.audience import Audience, Follower, Following, Follows
+from tinysns.service.timelines.batches import Deleted, Item, split, take_message, whole_index_before
+from tinysns.service.timelines.budget import Budget
 from tinysns.storage.lookups import StoredDeletion, StoredPost
 from tinysns.storage.schema import FOREVER
 

@@ -24,13 +24,13 @@ import grpc
 from tinysns.rpc.failures import CallFailed
 from tinysns.runtime.alarm import Alarm
 from tinysns.runtime.waker import Waker
-from tinysns.service import read_queue
 from tinysns.service.counters import Counters
-from tinysns.service.fanout import Hub
-from tinysns.service.message_size import MessageSize
-from tinysns.service.news import Delivery, Ended, News
-from tinysns.service.queries import Queries
-from tinysns.service.timeline import Sources, Timeline
+from tinysns.service.reads.queries import Queries
+from tinysns.service.timelines import read_queue
+from tinysns.service.timelines.hub import Hub
+from tinysns.service.timelines.message_size import MessageSize
+from tinysns.service.timelines.news import Delivery, Ended, News
+from tinysns.service.timelines.timeline import Sources, Timeline
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 # Open timelines on a master, and on one stream. One more fails with RESOURCE_EXHAUSTED. If the master is full, the

@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from typing import Self
 
 from tinysns.domain.positions import end_of, entry_of
-from tinysns.service.batches import Batch, Deleted, Item
-from tinysns.service.news import Delivery
+from tinysns.service.timelines.batches import Batch, Deleted, Item
+from tinysns.service.timelines.news import Delivery
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 

@@ -4,7 +4,7 @@ Terms:
 
 - An *item* is a batch of posts, or the deletion of a post (batches.py). An *index* is that of a log entry.
 - *Stored* items come from SQLite, in *pages* (opening.py).
-- *Live* items come from the *hub* (fanout.py), which queues them in the timeline's *subscription*.
+- *Live* items come from the *hub* (hub.py), which queues them in the timeline's *subscription*.
 - The *progress* says which items the timeline has handled (progress.py). It skips an item that comes both ways.
 - The *seam* is the index at which the two sources meet.
 
@@ -29,15 +29,15 @@ import grpc
 
 from tinysns.replication.interface import NotServing
 from tinysns.rpc.failures import CallFailed
-from tinysns.service import framing, message_size
-from tinysns.service.admission import check_cursor, check_token
 from tinysns.service.call_limits import time_limit
-from tinysns.service.fanout import Activity, Hub
-from tinysns.service.news import Delivery, Ended, News, Opened
-from tinysns.service.opening import FIRST_PAGE_POSTS, Opening, TimelinePage, read_opening, read_page
-from tinysns.service.progress import Progress, wants_deletions
-from tinysns.service.queries import Queries
-from tinysns.service.read_queue import ReadQueue
+from tinysns.service.reads.admission import check_cursor, check_token
+from tinysns.service.reads.queries import Queries
+from tinysns.service.timelines import framing, message_size
+from tinysns.service.timelines.hub import Activity, Hub
+from tinysns.service.timelines.news import Delivery, Ended, News, Opened
+from tinysns.service.timelines.opening import FIRST_PAGE_POSTS, Opening, TimelinePage, read_opening, read_page
+from tinysns.service.timelines.progress import Progress, wants_deletions
+from tinysns.service.timelines.read_queue import ReadQueue
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 log = logging.getLogger(__name__)

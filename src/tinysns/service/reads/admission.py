@@ -14,7 +14,7 @@ from tinysns.domain.positions import end_of
 from tinysns.rpc.failures import CallFailed, denied, unknown_user
 from tinysns.rpc.raw import Context
 from tinysns.rpc.tls import came_over_tls
-from tinysns.service.queries import Queries
+from tinysns.service.reads.queries import Queries
 from tinysns.storage.lookups import Lookups
 
 _BEARER = "Bearer "

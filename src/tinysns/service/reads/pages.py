@@ -7,7 +7,7 @@ from typing import TypeAlias
 from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
 from tinysns.rpc.failures import unknown_user
 from tinysns.rpc.raw import parse
-from tinysns.service.admission import check_cursor, check_token
+from tinysns.service.reads.admission import check_cursor, check_token
 from tinysns.storage import pages
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.views import ReadView

@@ -2,7 +2,7 @@
 
 | what waits                          | counted by  | if the budget is used up                                    |
 |-------------------------------------|-------------|-------------------------------------------------------------|
-| posts and deletions in the hub      | fanout.py   | the longest queues are dropped; their timelines read pages  |
+| posts and deletions in the hub      | hub.py      | the longest queues are dropped; their timelines read pages  |
 | pages, from their query until sent  | timeline.py | further pages are short; a backlog keeps its length         |
 | the message that a stream is taking | feed.py     | further messages are short                                  |
 
@@ -13,7 +13,7 @@ cannot stop them.
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
-from tinysns.service.batches import Item
+from tinysns.service.timelines.batches import Item
 
 MAX_BYTES = 32 * 1024 * 1024
 _MIN_QUEUES_SHARE = 1 / 4  # of the budget

@@ -5,7 +5,7 @@ from typing import NamedTuple, TypeAlias
 
 from tinysns.replication.interface import NotServing
 from tinysns.rpc.failures import CallFailed
-from tinysns.service.batches import Batch, Deleted
+from tinysns.service.timelines.batches import Batch, Deleted
 from tinysns.wire.v1.sns_pb2 import Posts
 
 

@@ -19,10 +19,10 @@ from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse, receive, receive_first
 from tinysns.runtime.alarm import Alarm
 from tinysns.runtime.garbage import drop_tracebacks
-from tinysns.service.admission import proof_of
 from tinysns.service.call_limits import failed
-from tinysns.service.feed import Feed, Timelines
-from tinysns.service.news import Delivery, Ended
+from tinysns.service.reads.admission import proof_of
+from tinysns.service.timelines.feed import Feed, Timelines
+from tinysns.service.timelines.news import Delivery, Ended
 from tinysns.wire.v1.sns_pb2 import TimelineEnd, TimelineNews, TimelineOrder, TimelineRequest
 
 MAX_MORE_ORDERS = 31  # the orders of one message take one turn of the event loop

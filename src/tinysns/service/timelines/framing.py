@@ -4,10 +4,10 @@ from collections import deque
 from collections.abc import Sequence
 
 from tinysns.domain.positions import end_of
-from tinysns.service.batches import Batch, Deleted, Item, split, take_message, whole_index_before
-from tinysns.service.news import Delivery
-from tinysns.service.opening import TimelinePage
-from tinysns.service.progress import Progress
+from tinysns.service.timelines.batches import Batch, Deleted, Item, split, take_message, whole_index_before
+from tinysns.service.timelines.news import Delivery
+from tinysns.service.timelines.opening import TimelinePage
+from tinysns.service.timelines.progress import Progress
 from tinysns.storage.lookups import StoredPost
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 

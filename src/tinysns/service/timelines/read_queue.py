@@ -12,7 +12,7 @@ from contextlib import asynccontextmanager
 import grpc
 
 from tinysns.rpc.failures import CallFailed
-from tinysns.service.budget import Budget
+from tinysns.service.timelines.budget import Budget
 
 # Further queries wait, as do those of a stream with as many unsent pages. This is twice the threads of query_runner.py:
 # they stay busy, and other calls find a short queue there.

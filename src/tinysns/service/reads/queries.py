@@ -10,7 +10,7 @@ from tinysns.replication.interface import Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.counters import Counters
-from tinysns.service.query_runner import QueryRunner
+from tinysns.service.reads.query_runner import QueryRunner
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2
 

@@ -31,13 +31,13 @@ from tests.service.support import CLUSTER_ID
 from tests.storage.logs import entry
 from tests.waiting import until
 from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Outcome, Post, Register, Unfollow, Write
-from tinysns.service import audience, fanout
 from tinysns.service.counters import Counters
-from tinysns.service.fanout import Hub
-from tinysns.service.feed import Timelines
-from tinysns.service.news import Delivery, Ended
-from tinysns.service.opening import TimelinePage, read_opening, read_page
-from tinysns.service.queries import Queries
+from tinysns.service.reads.queries import Queries
+from tinysns.service.timelines import audience, hub
+from tinysns.service.timelines.feed import Timelines
+from tinysns.service.timelines.hub import Hub
+from tinysns.service.timelines.news import Delivery, Ended
+from tinysns.service.timelines.opening import TimelinePage, read_opening, read_page
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
@@ -330,7 +330,7 @@ async def test_a_denied_post_is_not_shown(world: World, shown: Shown) -> None:
 async def test_no_post_is_lost_if_the_queue_overflows_while_history_is_read(
     world: World, shown: Shown, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(fanout, "MAX_QUEUED_BYTES", 10_000)
+    monkeypatch.setattr(hub, "MAX_QUEUED_BYTES", 10_000)
     shown.start()
     await until_live(world)
     world.reads.gate.clear()

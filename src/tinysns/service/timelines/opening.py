@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from tinysns.domain.positions import end_of, entry_of
-from tinysns.service.audience import Follows
-from tinysns.service.batches import Deleted, size_of
-from tinysns.service.progress import Progress, wants_deletions
+from tinysns.service.timelines.audience import Follows
+from tinysns.service.timelines.batches import Deleted, size_of
+from tinysns.service.timelines.progress import Progress, wants_deletions
 from tinysns.storage.lookups import Lookups, StoredDeletion, StoredPost
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
