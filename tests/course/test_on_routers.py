@@ -14,6 +14,7 @@ from tests.router.support import Router, report, running
 from tests.service.support import fails, round_trips
 from tests.waiting import fast_forward, until
 from tinysns.client import Limits, Session
+from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Follow, Login, Post, Unfollow
 from tinysns.router import proxy
 
@@ -295,6 +296,24 @@ async def test_a_client_that_does_not_read_blocks_only_its_own_stream(cluster: C
         assert await slow.read(len(texts)) == texts
     opened = sum(master.timelines for master in cluster.masters)
     assert opened > 2, "the slow one's was closed meanwhile, and went on from its cursor"
+
+
+async def test_a_post_is_serialised_once_for_all_course_clients(
+    cluster: Cluster, client: CourseClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    serialised, message_of = list[str](), Interface.message_of
+
+    def counted(interface: Interface, post: ShownPost) -> bytes:
+        serialised.append(post.text)
+        return message_of(interface, post)
+
+    monkeypatch.setattr(Interface, "message_of", counted)
+    async with contextlib.AsyncExitStack() as stack:
+        timelines = [await stack.enter_async_context(client.timeline("follower")) for _ in range(6)]
+        for text in ("short", "x" * 60_000):
+            cluster.write(Post("ann", (text,)))
+            assert [await timeline.read(1) for timeline in timelines] == [[text]] * len(timelines)
+    assert serialised == ["short", "x" * 60_000]
 
 
 async def test_a_long_backlog_does_not_close_its_timeline(cluster: Cluster, client: CourseClient) -> None:

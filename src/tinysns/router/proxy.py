@@ -20,19 +20,22 @@ from tinysns.client._links.link import Link
 from tinysns.client._links.masters import Masters
 from tinysns.client._links.routes import decode
 from tinysns.client._links.stream import FAILURES
-from tinysns.client._reads.timeline import batches_of
+from tinysns.client._reads.cursor import Cursor
+from tinysns.client._reads.timeline import State, Subscription
 from tinysns.client._writes.outbox import Outbox
 from tinysns.client.errors import Definite, SnsError
 from tinysns.client.limits import Limits
 from tinysns.client.session import Session
 from tinysns.client.waits import Waits
-from tinysns.course.interfaces import Interface, ShownPost
+from tinysns.course.interfaces import Interface
 from tinysns.domain.writes import Answer, Write
+from tinysns.router.course_messages import CourseMessages, MessageOf
 from tinysns.router.policy import Routing
 from tinysns.rpc import calls
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MANY_CALLS
 from tinysns.rpc.failures import CallFailed, passed_on
+from tinysns.rpc.poller import Poller
 from tinysns.rpc.tls import opener_to_members
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import HasTimelineRequest, TimelineRequest
@@ -54,6 +57,9 @@ class Proxy:
         self._connected = asyncio.Event()
         self._reads = asyncio.Semaphore(MAX_RUNNING_READS)
         self._answered_at = 0.0  # of the last read, in loop time
+        self._messages = CourseMessages()
+        self._poller = Poller()
+        self._timelines = 0  # that are open
 
     async def connect(self) -> None:
         """Start to follow the route and to keep links to all masters, unless an earlier call did.
@@ -91,18 +97,35 @@ class Proxy:
         await self.connect()
         return any(await asyncio.gather(*map(ask, self._masters.connected())))
 
-    async def timeline(
-        self, user: str, newest: int, message_of: Callable[[ShownPost], bytes]
-    ) -> AsyncGenerator[Iterable[bytes], None]:
+    async def timeline(self, user: str, newest: int, message_of: MessageOf) -> AsyncGenerator[Iterable[bytes], None]:
         await self.connect()
-        request = TimelineRequest(user=user, newest=newest, backlog=True)
+        cursor = Cursor(TimelineRequest(user=user, newest=newest, backlog=True))
+        subscription = Subscription(self._masters, self._waits.waiting("a timeline"), cursor, (), "")
+        self._count_timelines(1)
+        is_backlog = True
         try:
-            async with aclosing(batches_of(self._masters, self._waits.waiting("a timeline"), request)) as batches:
-                yield map(message_of, reversed(await anext(batches)))
-                async for batch in batches:
-                    yield map(message_of, batch)
+            while True:
+                if (unread := subscription.take_message()) is None:
+                    if subscription.state is State.ENDED:
+                        return
+                    await subscription.changed()
+                    continue
+                messages = self._messages.of(*unread, message_of)
+                if is_backlog:
+                    messages.reverse()
+                    is_backlog = False
+                del unread
+                yield messages
+                messages.clear()  # they are sent, and an idle stream must not keep them
         except Definite as e:
             raise _error_of_master(e) from None
+        finally:
+            subscription.close()
+            self._count_timelines(-1)
+
+    def _count_timelines(self, change: int) -> None:
+        self._timelines += change
+        self._poller.fit(self._timelines)
 
     async def _read(self, path: str, request: bytes, seconds: float) -> bytes:
         """Forward a call unchanged to one master after the other, until one answers. Raise CallFailed."""

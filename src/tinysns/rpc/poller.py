@@ -1,8 +1,8 @@
-"""Keep gRPC's poller thread from interrupting the event loop of a master that serves a crowd.
+"""Keep gRPC's poller thread from interrupting the event loop of a server with a crowd.
 
 Each sent message wakes that thread. Linux then lets it replace the event loop on its core, at a fifth of the cost of a
 delivery. With the policy SCHED_BATCH, the thread takes a free core, or collects many messages later. On a busy machine,
-that adds a time slice to each call, so a master with few timelines keeps the usual policy.
+that adds a time slice to each call, so a server with few timelines keeps the usual policy.
 """
 
 import contextlib

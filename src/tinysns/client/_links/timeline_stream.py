@@ -14,7 +14,7 @@ from tinysns.client.errors import Definite
 from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
 from tinysns.runtime.tasks import Tasks
-from tinysns.wire.v1.sns_pb2 import TimelineEnd, TimelineNews, TimelineOrder, TimelineRequest
+from tinysns.wire.v1.sns_pb2 import Posts, TimelineEnd, TimelineNews, TimelineOrder, TimelineRequest
 
 # The longest usual message with stored posts, which masters of release 0.4.0 send.
 PAGE_BYTES = 256 * 1024
@@ -32,7 +32,8 @@ End: TypeAlias = Failure | OpenAgain | Definite | None
 class Receiver(Protocol):
     """Gets the messages of one timeline as they arrive, and then its end."""
 
-    def on_message(self, timeline: "OpenTimeline", raw: bytes) -> None: ...
+    def on_message(self, timeline: "OpenTimeline", raw: bytes, message: Posts) -> None:
+        """`message`: the parsed `raw`. Do not change it: other timelines share it."""
 
     def on_end(self, end: End) -> None: ...
 
@@ -120,23 +121,25 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
     def _received(self, message: TimelineNews) -> None:
         self._on_message(message, self.opening.pop(message.timeline, None))
         self._max_more_orders = self._max_more_orders or message.max_more_orders
-        posts_bytes = self._pass_on(message)
-        for news in message.more:
+        posts_bytes = 0
+        raw, posts = b"", Posts()  # followers of one author get equal bytes, which are parsed once
+        for news in (message, *message.more):
             if self.opening and news.timeline in self.opening:
                 news.heartbeat_ms = message.heartbeat_ms
                 self._on_message(news, self.opening.pop(news.timeline))
-            posts_bytes += self._pass_on(news)
+            if (received := news.posts) != raw:
+                raw, posts = received, Posts.FromString(received)
+            posts_bytes += len(raw)
+            self._pass_on(news, raw, posts)
         self._posts_bytes = posts_bytes or self._posts_bytes
 
-    def _pass_on(self, news: TimelineNews) -> int:
-        """Pass news to their timeline, unless it is closed. Return the bytes of their posts."""
-        posts = news.posts
+    def _pass_on(self, news: TimelineNews, raw: bytes, posts: Posts) -> None:
+        """Pass news to their timeline, unless it is closed."""
         if timeline := self._open.get(news.timeline):
-            if not posts and news.HasField("end"):
+            if not raw and news.HasField("end"):
                 self._open.pop(news.timeline).end(_error_of(news.end))
             elif timeline.receiver is not None:
-                timeline.receiver.on_message(timeline, posts)
-        return len(posts)
+                timeline.receiver.on_message(timeline, raw, posts)
 
     def _ended(self, error: Failure) -> None:
         if isinstance(error, AioRpcError):  # only an old release is a reason to try no other master

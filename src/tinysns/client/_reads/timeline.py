@@ -84,12 +84,19 @@ class Subscription:
 
     def take(self) -> list[TimelinePost] | None:
         """Return the next batch, or None if the queue is empty. After the last batch, raise the error once."""
+        if (message := self.take_message()) is None:
+            return None
+        raw, new_after = message
+        return results.decode_batch(Posts.FromString(raw), new_after)
+
+    def take_message(self) -> tuple[bytes, int] | None:
+        """Like `take`, but return a serialised Posts, and the position after which its posts are new."""
         if self._unread:
             raw, new_after = self._unread.popleft()
             self._unread_bytes -= len(raw) + _ENTRY_BYTES
             if self.state is State.FULL and not self._unread:
                 self._become_moving()
-            return results.decode_batch(Posts.FromString(raw), new_after)
+            return raw, new_after
         if self._error is not None:
             try:
                 raise self._error
@@ -110,8 +117,7 @@ class Subscription:
 
     # -- for the stream ------------------------------------------------------------------------------------------------
 
-    def on_message(self, timeline: OpenTimeline, raw: bytes) -> None:
-        message = Posts.FromString(raw)
+    def on_message(self, timeline: OpenTimeline, raw: bytes, message: Posts) -> None:
         if self._is_first_message:
             self._is_first_message = False
             self._end_waiting()
