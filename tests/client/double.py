@@ -113,8 +113,9 @@ class _WhileRunning:
 
 
 class _Message(Delivery):
-    def serialised(self) -> bytes:
-        return self.batches.SerializeToString()
+    def __init__(self, posts: sns_pb2.Posts) -> None:
+        super().__init__()
+        self._serialised = posts.SerializeToString()
 
 
 class _Feed:

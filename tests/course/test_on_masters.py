@@ -13,7 +13,6 @@ from tinysns.domain.writes import Answer, Command, Login, Outcome
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.rpc.failures import CallFailed
 from tinysns.service.course_backend import LocalSession
-from tinysns.service.timelines import hub
 
 
 async def test_a_master_that_does_not_serve_reports_why(master: Member) -> None:
@@ -90,7 +89,7 @@ async def test_a_slow_client_is_bounded_and_catches_up(
     master: Member, monkeypatch: pytest.MonkeyPatch, friends: None, method: str
 ) -> None:
     limit = 64 * 1024
-    monkeypatch.setattr(hub, "MAX_QUEUED_BYTES", limit)
+    monkeypatch.setattr("tinysns.service.timelines.subscription.MAX_QUEUED_BYTES", limit)
     writer = Writer(master, 7)
     async with master.course.timeline("follower", method) as slow:
         (subscription,) = master.hub.subscriptions_of("follower")

@@ -21,6 +21,7 @@ from tinysns.domain.writes import SESSION_WINDOW, Answer, Command, Follow, Login
 from tinysns.replication import applier
 from tinysns.replication.interface import NotServing
 from tinysns.replication.replica import Replica
+from tinysns.runtime.tasks import Tasks
 from tinysns.service.call_limits import CallFailed
 from tinysns.service.counters import Counters
 from tinysns.service.reads.queries import Queries
@@ -46,6 +47,7 @@ class World:
         self.answered = 0  # the greatest position that was answered to any client
         self.seen_index = 0  # the greatest applied index that a read has shown
         self.views: list[tuple[int, int]] = []  # (applied index, posts up to there) of each read
+        self.crashes: list[BaseException] = []
         # Weak references: the next incarnation can open a log only after its replica is freed.
         self.hubs: WeakKeyDictionary[Replica, Hub] = WeakKeyDictionary()
 
@@ -62,7 +64,7 @@ class World:
 
     def hub(self, replica: Replica) -> Hub:
         if replica not in self.hubs:
-            self.hubs[replica] = Hub()
+            self.hubs[replica] = Hub(Tasks(self.crashes.append))
             self.hubs[replica].index = replica.applied_index
             replica.add_listener(self.hubs[replica])
         return self.hubs[replica]
@@ -227,6 +229,7 @@ async def soak(folder: Path, seed: int, size: int, seconds: float, faults: tuple
                 await asyncio.gather(*work)
                 await cluster.settled()
                 await _judge(world, sessions, followers)
+                assert not world.crashes
         finally:
             for task in work:
                 task.cancel()

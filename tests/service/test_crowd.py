@@ -135,11 +135,11 @@ async def test_a_stream_that_asks_for_no_heartbeats_gets_those_of_its_timelines(
 
 
 async def test_other_work_runs_between_the_timelines_of_one_post() -> None:
-    waker, events = Waker(), [asyncio.Event() for _ in range(10 * WAKES_PER_TURN)]
-    for event in events:
-        waker.wake(event)
+    waker, sleeps = Waker(), [asyncio.Future[None]() for _ in range(10 * WAKES_PER_TURN)]
+    for sleep in sleeps * 2:
+        waker.wake(sleep)
     for turn in range(1, 11):
-        assert [event.is_set() for event in events] == [n < turn * WAKES_PER_TURN for n in range(len(events))]
+        assert [sleep.done() for sleep in sleeps] == [n < turn * WAKES_PER_TURN for n in range(len(sleeps))]
         await asyncio.sleep(0)
 
 

@@ -11,7 +11,6 @@ from tests.service.test_hub import World
 from tests.storage.logs import item_entry
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Deletion, Follow, Login, Post, Unfollow
-from tinysns.service.timelines import hub
 from tinysns.service.timelines.feed import Feed
 from tinysns.service.timelines.news import Delivery
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
@@ -106,7 +105,7 @@ async def test_stored_deletions_come_in_pages_even_from_one_entry(world: World, 
 async def test_no_deletion_is_lost_through_overflows_snapshots_and_resumptions(
     world: World, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:
-    monkeypatch.setattr(hub, "MAX_QUEUED_BYTES", 60_000)
+    monkeypatch.setattr("tinysns.service.timelines.subscription.MAX_QUEUED_BYTES", 60_000)
     rng = random.Random(seed)
     request = TimelineRequest(user="bob", deletions=True, after_position=1)
     is_following = True

@@ -6,7 +6,6 @@ import pytest
 
 from tests.service.support import Member
 from tests.waiting import until
-from tinysns.service.timelines import hub
 from tinysns.service.timelines.feed import Feed
 from tinysns.service.timelines.news import Delivery
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
@@ -37,7 +36,7 @@ async def test_a_timeline_continues_if_its_queue_is_dropped_before_its_opening_i
         feed.open(1, TimelineRequest(user="follower", quiet=True), b"")
         await until(lambda: has_caught_up(feed))
         if cause == "overflow":
-            monkeypatch.setattr(hub, "MAX_QUEUED_BYTES", 0)
+            monkeypatch.setattr("tinysns.service.timelines.subscription.MAX_QUEUED_BYTES", 0)
         else:
             master.hub.installed(master.hub.index)
         await master.post("ann", "hello")

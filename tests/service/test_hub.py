@@ -31,9 +31,10 @@ from tests.service.support import CLUSTER_ID
 from tests.storage.logs import entry
 from tests.waiting import until
 from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Outcome, Post, Register, Unfollow, Write
+from tinysns.runtime.tasks import Tasks
 from tinysns.service.counters import Counters
 from tinysns.service.reads.queries import Queries
-from tinysns.service.timelines import audience, hub
+from tinysns.service.timelines import audience
 from tinysns.service.timelines.feed import Timelines
 from tinysns.service.timelines.hub import Hub
 from tinysns.service.timelines.news import Delivery, Ended
@@ -91,7 +92,8 @@ class World:
     def __init__(self, folder: Path) -> None:
         self.state = StateMachine.create(folder, CLUSTER_ID)
         self.lookups = Lookups(self.state)
-        self.hub = Hub()
+        self.crashes: list[BaseException] = []
+        self.hub = Hub(Tasks(self.crashes.append))
         self.reads = GatedReads(self.lookups)
         self.timelines = Timelines(self.hub, self.reads, Counters())
         self.number = 0
@@ -125,6 +127,7 @@ class World:
         self.reads.close()
         self.lookups.close()
         self.state.close()
+        assert not self.crashes
 
 
 @pytest.fixture(autouse=True, params=[0, audience.MAX_INDEXED], ids=["follows thousands", "follows few"])
@@ -330,7 +333,7 @@ async def test_a_denied_post_is_not_shown(world: World, shown: Shown) -> None:
 async def test_no_post_is_lost_if_the_queue_overflows_while_history_is_read(
     world: World, shown: Shown, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(hub, "MAX_QUEUED_BYTES", 10_000)
+    monkeypatch.setattr("tinysns.service.timelines.subscription.MAX_QUEUED_BYTES", 10_000)
     shown.start()
     await until_live(world)
     world.reads.gate.clear()
@@ -378,14 +381,14 @@ def test_a_large_follow_set_is_never_iterated_on_the_event_loop(monkeypatch: pyt
     monkeypatch.setattr(audience, "MAX_INDEXED", 2_000)
     everyone, following = audience.Audience(), audience.Following(audience.Follower("follower", False))
     everyone.learn(following, 1, audience.Follows(Many(f"u{n}" for n in range(2_001))))
-    assert everyone.of("u7", 0) == [following.follower]
+    assert everyone.of("u7") == [following]
     for kind in (Unfollow, Follow):
         everyone.apply_follow(
             following, Effect(2, Command(1, 1, kind("follower", "u7")), Answer(Outcome.DONE), True, 0)
         )
-        assert everyone.of("u7", 0) == [following.follower] * (kind is Follow)
+        assert everyone.of("u7") == ([following] if kind is Follow else None)
     everyone.forget(following)
-    assert everyone.of("u7", 0) == []
+    assert everyone.of("u7") is None
 
 
 def test_a_user_whose_follow_set_grows_large_leaves_the_index(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -396,7 +399,7 @@ def test_a_user_whose_follow_set_grows_large_leaves_the_index(monkeypatch: pytes
         everyone.apply_follow(
             following, Effect(n, Command(1, n, Follow("follower", f"u{n}")), Answer(Outcome.DONE), True, 0)
         )
-        assert [everyone.of(f"u{i}", 0) for i in range(1, 7)] == [[following.follower]] * n + [[]] * (6 - n)
+        assert [everyone.of(f"u{i}") for i in range(1, 7)] == [[following]] * n + [None] * (6 - n)
     everyone.forget(following)
     assert not everyone._by_author
     assert not everyone._not_indexed

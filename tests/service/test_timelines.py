@@ -16,7 +16,7 @@ from tinysns.client.waits import Waits
 from tinysns.domain.names import MAX_NAME_CHARACTERS, MAX_TEXT_BYTES
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, open_channel
 from tinysns.runtime.tasks import Tasks
-from tinysns.service.timelines import budget, feed, hub, read_queue
+from tinysns.service.timelines import budget, feed, read_queue
 from tinysns.service.timelines.feed import MAX_BACKLOG_POSTS
 from tinysns.storage.pages import PAGE_CHARACTERS
 from tinysns.wire.v1 import sns_pb2
@@ -205,7 +205,7 @@ async def test_random_reconnects_on_random_members_while_posting_and_following(t
 @pytest.mark.seconds
 async def test_a_slow_client_is_bounded_and_catches_up(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
     limit = 64 * 1024
-    monkeypatch.setattr(hub, "MAX_QUEUED_BYTES", limit)
+    monkeypatch.setattr("tinysns.service.timelines.subscription.MAX_QUEUED_BYTES", limit)
     writer = Writer(master, 7)
     async with NativeTimeline(master, "follower") as slow:
         (subscription,) = master.hub.subscriptions_of("follower")

@@ -59,7 +59,7 @@ class Routing:
         self._refused = LogLimit(log)
         self._chance = chance
         self._sent = Counter[str]()  # see `route`
-        self._watching: set[asyncio.Event] = set()
+        self._watching: set[asyncio.Future[None]] = set()
         self._waker = Waker()
         self._hanging = set[str]()
         self._timer = BatchTimer(self._send_routes)
@@ -144,7 +144,8 @@ class Routing:
 
         `heartbeats`: also yield a route without a change, at the pace that the number of clients allows.
         """
-        loop, changed = asyncio.get_running_loop(), asyncio.Event()
+        loop = asyncio.get_running_loop()
+        changed: asyncio.Future[None] = loop.create_future()
         self._watching.add(changed)
         last: pb.Route | None = None
         timer: asyncio.TimerHandle | None = None
@@ -157,7 +158,6 @@ class Routing:
 
         try:
             while True:
-                changed.clear()
                 route = self.route(stay)
                 if is_due or (route is not None and route != last):
                     message = self.dated(route or pb.Route())
@@ -170,7 +170,10 @@ class Routing:
                         timer, is_due = loop.call_later(seconds, on_due), False
                         message.heartbeat_ms = round(1000 * seconds)
                     yield message
-                await changed.wait()
+                await changed
+                self._watching.discard(changed)
+                changed = loop.create_future()
+                self._watching.add(changed)
         finally:
             self._watching.discard(changed)
             if timer is not None:
@@ -231,5 +234,5 @@ class Routing:
             self._timer.request(seconds)
 
     def _send_routes(self) -> None:
-        for event in self._watching:
-            self._waker.wake(event)
+        for changed in self._watching:
+            self._waker.wake(changed)

@@ -3,8 +3,7 @@
 gRPC waits at least 100 ms before it reconnects. If a server is back or a stream is silent, do not wait for that: close
 the channel and open a new one, which takes 4 to 5 ms. Channels do not share connections, so the new one starts afresh.
 
-grpcio is the only transport. Most of the cost of a delivery is its write with TLS. A transport of our own would need
-its own port, TLS, flow control and limits, and readers already add capacity.
+grpcio is the only transport (ARCHITECTURE.md, decision 9).
 """
 
 from collections.abc import Callable, Sequence

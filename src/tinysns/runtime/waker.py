@@ -8,23 +8,23 @@ WAKES_PER_TURN = 32
 
 
 class Waker:
-    """Sets events in the order of the calls, at most WAKES_PER_TURN in each turn of the event loop."""
+    """Completes futures in the order of the calls, at most WAKES_PER_TURN in each turn of the event loop."""
 
     def __init__(self) -> None:
-        self._woken = 0  # in this turn
-        self._later = OrderedDict[asyncio.Event, None]()
+        self._room = WAKES_PER_TURN  # in this turn
+        self._later = OrderedDict[asyncio.Future[None], None]()
 
-    def wake(self, event: asyncio.Event) -> None:
-        """Set the event, at once if this turn has room. A late wake-up can find that its task has done the work."""
-        if self._woken >= WAKES_PER_TURN:
-            self._later[event] = None
-        elif not event.is_set():
-            if not self._woken:
-                asyncio.get_running_loop().call_soon(self._next_turn)
-            self._woken += 1
-            event.set()
+    def wake(self, sleep: asyncio.Future[None]) -> None:
+        """Complete the future on which a task waits, at once if this turn has room. You can repeat the call."""
+        if not self._room:
+            self._later[sleep] = None
+        elif not sleep.done():
+            if self._room == WAKES_PER_TURN:
+                sleep.get_loop().call_soon(self._next_turn)
+            self._room -= 1
+            sleep.set_result(None)
 
     def _next_turn(self) -> None:
-        self._woken = 0
-        while self._later and self._woken < WAKES_PER_TURN:
+        self._room = WAKES_PER_TURN
+        while self._later and self._room:
             self.wake(self._later.popitem(last=False)[0])

@@ -20,7 +20,7 @@ class Services:
     def __init__(
         self, server: Handlers, submitter: Submitter, lookups: Lookups, tasks: Tasks, settings: ServingSettings
     ) -> None:
-        self.hub, self.counters = Hub(), Counters()
+        self.hub, self.counters = Hub(tasks), Counters()
         self.reads = Queries(lookups, submitter, self.counters)
         submitter.add_listener(self.hub)
         timelines = self.timelines = Timelines(self.hub, self.reads, self.counters)

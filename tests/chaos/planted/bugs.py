@@ -78,11 +78,11 @@ def repeat_post(right: Right, self: Replica, command: Command) -> asyncio.Future
     return right(self, command)
 
 
-@bug("master", "tinysns.service.timelines.hub:Subscription.offer")
-def skip_post(right: Right, self: object, item: Item) -> None:
+@bug("master", "tinysns.service.timelines.fan_out:FanOut.add")
+def skip_post(right: Right, self: object, item: Item, audience: object) -> None:
     """Leave one stored post out of the open timelines."""
     if not (isinstance(item, Batch) and any(post.text.endswith(f"-w1/{SKIPPED_POST}") for post in item.posts)):
-        right(self, item)
+        right(self, item, audience)
 
 
 @dataclass

@@ -4,6 +4,10 @@
           |                                      |
        hub.py  <-- audience.py              opening.py  <-- read_queue.py
           |        who follows                   |          admits the queries
+       fan_out.py: in turns                      |
+          |                                      |
+       subscription.py: a queue for each         |
+          |                                      |
           | live items                           | stored items, in pages
           v                                      v
        timeline.py: joins both, without a gap or a duplicate (progress.py, framing.py)
@@ -15,5 +19,6 @@
           v
        shared_stream.py, ../v1.py or ../course_backend.py: writes the stream
 
-All timelines share the items (batches.py). budget.py limits the memory of all that waits on this way.
+All timelines share the items (batches.py), and the delivery of a live one.
+budget.py limits the memory of all that waits on this way.
 """

@@ -14,8 +14,8 @@ each post checks whether their sets contain its author. These sets are built in 
 
 from bisect import bisect
 from dataclasses import dataclass, field
-from itertools import chain
 from typing import NamedTuple
+from weakref import WeakValueDictionary
 
 from tinysns.domain.writes import Effect, Follow, Unfollow
 
@@ -47,6 +47,15 @@ class Following:
     spans: dict[str, list[int]] | None = None  # for each of `authors`; None if the follower wants no deletions
     index: int = 0  # log index at which they were read
 
+    def has_followed(self, author: str, position: int) -> bool:
+        """Return whether the last change before this position is a follow. Later changes do not alter the result."""
+        assert self.spans is not None
+        return bisect(self.spans[author], position) % 2 == 1
+
+
+class Followings(list[Following]):
+    """The audience of an author at one moment. Do not change it. Unlike a list, it can have weak references."""
+
 
 class Audience:
     """The followed authors of all users with open timelines."""
@@ -54,18 +63,24 @@ class Audience:
     def __init__(self) -> None:
         self._by_author: dict[str, set[Following]] = {}
         self._not_indexed: set[Following] = set()
+        self._in_use = WeakValueDictionary[str, Followings]()  # results of `of`, until any audience changes
 
-    def of(self, author: str, position: int) -> list[Follower]:
-        """Return the followers who see this post. For an old post, only those who want deletions are right."""
-        not_indexed = (following for following in self._not_indexed if author in following.authors)
-        return [
-            following.follower
-            for following in chain(self._by_author.get(author, ()), not_indexed)
-            if following.spans is None or _is_within(following.spans[author], position)
-        ]
+    def of(self, author: str) -> Followings | None:
+        """Return the author's audience, including past followers with spans. Return None if it is empty.
+
+        While you keep the result and it stays right, each call returns the same object.
+        """
+        indexed = self._by_author.get(author, ())
+        not_indexed = [following for following in self._not_indexed if author in following.authors]
+        if not indexed and not not_indexed:
+            return None
+        if (audience := self._in_use.get(author)) is None:
+            audience = self._in_use[author] = Followings([*indexed, *not_indexed])
+        return audience
 
     def learn(self, following: Following, index: int, follows: Follows) -> None:
         """Set the follows, as read at log index `index`. The audience changes them: do not use them again."""
+        self._in_use.clear()
         following.known = True
         following.index = index
         following.authors = authors = follows.authors
@@ -78,6 +93,7 @@ class Audience:
 
     def forget(self, following: Following) -> None:
         """Remove a user whose last timeline has closed."""
+        self._in_use.clear()
         if following in self._not_indexed:
             self._not_indexed.remove(following)
         else:
@@ -87,6 +103,7 @@ class Audience:
         """Apply a follow or unfollow of this user, unless it is among those that are read from SQLite."""
         if not following.known or effect.entry_index <= following.index:
             return
+        self._in_use.clear()
         match effect.command.write:
             # Users cannot follow themselves, so authors never get their own posts.
             case Follow(_, author):
@@ -113,8 +130,3 @@ class Audience:
             followers.discard(following)
             if not followers:
                 del self._by_author[author]
-
-
-def _is_within(spans: list[int], position: int) -> bool:
-    """Return whether the last change before this position is a follow."""
-    return bisect(spans, position) % 2 == 1

@@ -5,14 +5,12 @@ in a message. It needs several times as much memory.
 """
 
 import sys
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import filterfalse
 from typing import NamedTuple, TypeAlias
 
 from tinysns.storage.lookups import StoredDeletion, StoredPost
-from tinysns.storage.schema import FOREVER
 from tinysns.wire.v1 import sns_pb2
 
 _OVERHEAD_BYTES = 96  # the weight of a post without its text
@@ -52,7 +50,6 @@ class Batch:
         self.first_position = posts[0].position
         self.last_position = posts[-1].position
         self.weight_bytes, self.memory_bytes = size_of(posts)
-        self.queues = 0  # that hold it (budget.py)
         self._serialised: dict[Callable[[StoredPost], bytes], tuple[bytes, ...]] = {}
 
     def after(self, position: int) -> "Batch | None":
@@ -85,41 +82,18 @@ class Batch:
 class Deleted:
     """The deletion of one post."""
 
-    __slots__ = ("entry_index", "native", "place", "queues")
+    __slots__ = ("author", "entry_index", "native", "place", "position")
     weight_bytes = _OVERHEAD_BYTES
     memory_bytes = 320
 
     def __init__(self, deletion: StoredDeletion) -> None:
-        self.entry_index = deletion.entry_index
+        self.entry_index, self.position, self.author = deletion
         self.place = (deletion.entry_index, deletion.position)  # see progress.py
-        self.queues = 0  # that hold it (budget.py)
         post = sns_pb2.TimelinePost(position=deletion.position, author=deletion.author)
         self.native = sns_pb2.Posts(deleted=[post]).SerializeToString()
 
 
 Item: TypeAlias = Batch | Deleted
-
-
-def take_message(items: deque[Item], max_bytes: int) -> list[Item]:
-    """Remove and return the items of one message: up to the weight `max_bytes`, but at least one.
-
-    Clients handle the deletions of a message before its posts. So a deletion that follows a post begins a new message.
-    """
-    if not items:
-        return []
-    taken = [items.popleft()]
-    size_bytes = taken[0].weight_bytes
-    while items:
-        size_bytes += items[0].weight_bytes
-        if size_bytes > max_bytes or (isinstance(items[0], Deleted) and isinstance(taken[-1], Batch)):
-            break
-        taken.append(items.popleft())
-    return taken
-
-
-def whole_index_before(rest: deque[Item]) -> int:
-    """Return `whole_index` (progress.py) for the message before these items. An entry's deletions are neighbours."""
-    return rest[0].entry_index - 1 if rest and isinstance(rest[0], Deleted) else FOREVER
 
 
 def split(posts: Iterable[StoredPost], max_bytes: int) -> Iterator[Batch]:

@@ -10,17 +10,18 @@ No timeline waits for room, and each kind keeps a minimum. So clients that do no
 cannot stop them.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 
-from tinysns.service.timelines.batches import Item
+from tinysns.service.timelines.news import Delivery
 
 MAX_BYTES = 32 * 1024 * 1024
 _MIN_QUEUES_SHARE = 1 / 4  # of the budget
 _PAGE_SHARE = 1 / 8  # of the free bytes
 _MIN_PAGE_BYTES = 16 * 1024
 _MAX_PAGE_BYTES = 1024 * 1024
-_REFERENCE_BYTES = 9  # a place in a deque
+_PLACE_BYTES = 9  # in a deque
+_DELIVERY_BYTES = 300  # its objects, without its item
 
 
 class Budget:
@@ -45,16 +46,13 @@ class Budget:
         """The limit for `queued_bytes`."""
         return max(MAX_BYTES - self.held_bytes, int(_MIN_QUEUES_SHARE * MAX_BYTES))
 
-    def note_queued(self, item: Item) -> None:
-        """Count an item that enters a queue. Queues share their items, so only the first one adds its size."""
-        self.queued_bytes += _REFERENCE_BYTES if item.queues else _REFERENCE_BYTES + item.memory_bytes
-        item.queues += 1
-
-    def note_removed(self, items: Iterable[Item]) -> None:
-        """Stop counting items that have left one queue."""
-        for item in items:
-            item.queues -= 1
-            self.queued_bytes -= _REFERENCE_BYTES if item.queues else _REFERENCE_BYTES + item.memory_bytes
+    def count_places(self, delivery: Delivery, change: int) -> None:
+        """Count the places that a delivery takes or leaves in queues. Its own memory counts while it has any."""
+        before = delivery.places
+        delivery.places = before + change
+        self.queued_bytes += _PLACE_BYTES * change
+        if not before or not delivery.places:
+            self.queued_bytes += _memory_bytes(delivery) * (bool(delivery.places) - bool(before))
 
     @contextmanager
     def holding(self, size_bytes: int) -> Iterator[None]:
@@ -64,3 +62,12 @@ class Budget:
             yield
         finally:
             self.held_bytes -= size_bytes
+
+
+def counted_bytes(delivery: Delivery) -> int:
+    """Return the share of a queued delivery in `queued_bytes`."""
+    return _PLACE_BYTES * delivery.places + _memory_bytes(delivery)
+
+
+def _memory_bytes(delivery: Delivery) -> int:
+    return _DELIVERY_BYTES + sum(item.memory_bytes for item in delivery.items)

@@ -82,11 +82,13 @@ class Feed:
 
     def __init__(self, timelines: Timelines, sources: Sources) -> None:
         self._shared, self._sources = timelines, sources
+        self._budget = timelines.hub.budget
+        self._loop = asyncio.get_running_loop()
         self._open: dict[int, _Open] = {}
         self.numbers = self._open.keys()
         self._ready = OrderedDict[int, None]()
         self._put = deque[tuple[int, News]]()
-        self._woken = asyncio.Event()
+        self._sleep: asyncio.Future[None] | None = None  # on which `next` waits, until there is a reason to wake
         self._sending_bytes = 0  # the memory of the message that the stream is taking
 
     def open(self, number: int, request: TimelineRequest, proof: bytes) -> None:
@@ -116,23 +118,23 @@ class Feed:
     def close_all(self) -> None:
         for number in [*self.numbers]:
             self.close(number)
-        self._count_sending(0)
+        self._end_message()
 
     def put(self, number: int, news: News) -> None:
         """Let `next` return these news first. `number` is not that of an open timeline."""
         self._put.append((number, news))
-        self._shared.waker.wake(self._woken)
+        self._wake()
 
     async def next(self) -> tuple[int, News]:
         """Wait for the next news, and return them with the number of their timeline."""
-        self._count_sending(0)
+        self._end_message()
         while not self._put:
             if not self._ready:
-                self._woken.clear()
-                await self._woken.wait()
+                self._sleep = self._loop.create_future()
+                await self._sleep
                 continue
             number = next(iter(self._ready))
-            if (news := self._pull(number, self._sources.message_limit_bytes)) is not None:
+            if (news := self._pull(number)) is not None:
                 if isinstance(news, Delivery):
                     self._add_to_message(news.weight_bytes)
                 return number, news
@@ -150,24 +152,23 @@ class Feed:
             weight_bytes = max(self._open[number].timeline.next_weight_bytes, _MIN_NEWS_BYTES)
             if taken_bytes + weight_bytes > room_bytes:
                 break  # it keeps its turn
-            if (news := self._pull(number, weight_bytes)) is not None:
+            if (news := self._pull(number)) is not None:
                 taken.append((number, news))
                 taken_bytes += weight_bytes
         self._add_to_message(taken_bytes)
         return taken
 
-    def _pull(self, number: int, max_bytes: int) -> News | None:
+    def _pull(self, number: int) -> News | None:
         """Give a ready timeline its turn."""
         del self._ready[number]
         opened = self._open[number]
-        news = opened.timeline.pull(max_bytes)
+        news = opened.timeline.pull()
         if news is None:
             if not opened.is_heartbeat_due or opened.timeline.is_behind:
                 return None  # clients would take a heartbeat for the end of the stored posts
             news = Delivery()
         elif isinstance(news, Delivery):
-            for batch in news.batches:
-                self._shared.counters.posts_delivered += len(batch.posts)
+            self._shared.counters.posts_delivered += news.post_count
         elif isinstance(news, Ended):
             self.close(number)
             return news
@@ -180,16 +181,20 @@ class Feed:
 
     def _add_to_message(self, weight_bytes: int) -> None:
         self._sources.size.note_sent(weight_bytes)
-        self._count_sending(self._sending_bytes + _MESSAGE_COPIES * weight_bytes)
+        self._sending_bytes += _MESSAGE_COPIES * weight_bytes
+        self._budget.held_bytes += _MESSAGE_COPIES * weight_bytes
 
-    def _count_sending(self, size_bytes: int) -> None:
-        self._shared.hub.budget.held_bytes += size_bytes - self._sending_bytes
-        self._sending_bytes = size_bytes
+    def _end_message(self) -> None:
+        self._budget.held_bytes -= self._sending_bytes
+        self._sending_bytes = 0
 
-    def _wake(self, number: int) -> None:
-        if not self._ready:
-            self._shared.waker.wake(self._woken)
-        self._ready[number] = None
+    def _wake(self, number: int | None = None) -> None:
+        """End the sleep of `next`. `number`: a timeline that is ready."""
+        if number is not None:
+            self._ready[number] = None
+        if self._sleep is not None:
+            self._shared.waker.wake(self._sleep)
+            self._sleep = None
 
     def _beat(self, number: int) -> None:
         self._open[number].is_heartbeat_due = True

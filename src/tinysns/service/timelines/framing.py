@@ -2,10 +2,11 @@
 
 from collections import deque
 from collections.abc import Sequence
+from dataclasses import replace
 
 from tinysns.domain.positions import end_of
-from tinysns.service.timelines.batches import Batch, Deleted, Item, split, take_message, whole_index_before
-from tinysns.service.timelines.news import Delivery
+from tinysns.service.timelines.batches import Batch, Deleted, Item, split
+from tinysns.service.timelines.news import Delivery, joined, take_message, whole_index_before
 from tinysns.service.timelines.opening import TimelinePage
 from tinysns.service.timelines.progress import Progress
 from tinysns.storage.lookups import StoredPost
@@ -14,10 +15,12 @@ from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 def of_page(page: TimelinePage, progress: Progress, max_bytes: int) -> list[Delivery]:
     """Move `progress` over the page, and return its messages. Deletions come first: their posts are on no page."""
-    items = deque[Item]([*map(Deleted, page.deletions), *split(page.posts, max_bytes)])
+    items: list[Item] = [*map(Deleted, page.deletions), *split(page.posts, max_bytes)]
+    rest = deque(map(Delivery.of, items))
     messages = []
-    while taken := take_message(items, max_bytes):
-        if message := progress.deliver(taken, min(whole_index_before(items), page.whole_index)):
+    while rest:
+        taken = joined(take_message(rest, max_bytes))
+        if message := progress.deliver(taken, min(whole_index_before(rest), page.whole_index)):
             messages.append(message)
     progress.pass_entries(page.whole_index)
     return messages
@@ -31,8 +34,8 @@ def with_backlog(messages: list[Delivery], backlog: Sequence[StoredPost], cursor
         deleted=[deleted for message in messages for deleted in message.deleted],
         deletions_cursor=max((message.deletions_cursor for message in messages), default=0),
     )
-    others = (message._replace(deleted=(), deletions_cursor=0) for message in messages)
-    return [first, *filter(any, others)]
+    others = (replace(message, deleted=(), deletions_cursor=0) for message in messages)
+    return [first, *(message for message in others if not message.is_empty)]
 
 
 def with_start(
@@ -41,23 +44,23 @@ def with_start(
     """Mark the first message of a timeline that wants deletions. `cursor`: the position before its first post."""
     first, *others = messages or [Delivery()]
     if not first.deletions_cursor:
-        first = first._replace(deletions_cursor=deletions_cursor)
+        first = replace(first, deletions_cursor=deletions_cursor)
     if request.newest and not first.batches and not first.cursor:  # clients take their start from the first message
-        first = first._replace(cursor=cursor)
+        first = replace(first, cursor=cursor)
     return [first, *others]
 
 
 def with_end_position(messages: list[Delivery], last_index: int) -> list[Delivery]:
     """Mark the messages of a request with `until_now`, if further pages follow."""
-    return [message._replace(end_position=end_of(last_index)) for message in messages]
+    return [replace(message, end_position=end_of(last_index)) for message in messages]
 
 
 def with_caught_up(messages: list[Delivery], request: TimelineRequest, cursor: int) -> list[Delivery]:
     """Mark the message that ends the posts from before the opening."""
     *others, last = messages or [Delivery()]
-    last = last._replace(caught_up=request.quiet)
+    last = replace(last, caught_up=request.quiet)
     # With `newest`, a client needs the cursor even if it has no post. Otherwise, it would ask the next master for the
     # newest posts again, and miss those in between (G4).
     if request.newest and not request.backlog:
-        last = last._replace(cursor=cursor)
-    return [*others, last] if any(last) else others
+        last = replace(last, cursor=cursor)
+    return others if last.is_empty else [*others, last]

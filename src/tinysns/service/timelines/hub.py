@@ -2,116 +2,31 @@
 
 The hub receives posts, deletions, follows and unfollows in log order. So a follow or unfollow affects open timelines
 exactly at its place in the log. Within one entry, deletions come first: they concern posts of earlier entries.
+The hub decides the audience of each item at once. Only filling the queues can take several turns (fan_out.py).
 
 When a timeline opens, its user's follows are read from SQLite. Entries are applied before the hub is notified, so this
 read can be ahead of the hub. Up to the log index of that read, the hub may queue the wrong items. The timeline skips
 them, and takes that part of the log from SQLite (timeline.py).
 """
 
+import asyncio
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from itertools import chain
 
 from tinysns.domain.writes import Effect, Follow, Outcome, Post, Register, Unfollow, user_of
 from tinysns.replication.interface import NotServing
+from tinysns.runtime.tasks import Tasks
 from tinysns.service.timelines import message_size
-from tinysns.service.timelines.audience import Audience, Follower, Following, Follows
-from tinysns.service.timelines.batches import Deleted, Item, split, take_message, whole_index_before
-from tinysns.service.timelines.budget import Budget
+from tinysns.service.timelines.audience import Audience, Follower, Following, Followings, Follows
+from tinysns.service.timelines.batches import Deleted, Item, split
+from tinysns.service.timelines.budget import Budget, counted_bytes
+from tinysns.service.timelines.fan_out import FanOut
+from tinysns.service.timelines.news import Delivery, whole_index_before
+from tinysns.service.timelines.subscription import Subscription
 from tinysns.storage.lookups import StoredDeletion, StoredPost
-from tinysns.storage.schema import FOREVER
-
-# The weight of one queue. A longer one is dropped even if the budget has room, and its timeline continues from SQLite.
-MAX_QUEUED_BYTES = 2 * 1024 * 1024
-
-
-class Subscription:
-    """The queue between the hub and one open timeline. Both use it on the event loop.
-
-    Usage: `admit` and Hub.join, Hub.collect, read older items from SQLite, then `take`. If `admitted` or `collecting`
-    becomes false, start again from that step. `on_news` is called after each change.
-    """
-
-    def __init__(self, following: Following, budget: Budget, on_news: Callable[[], None]) -> None:
-        self.following = following  # shared by all subscriptions of this follower
-        self.on_news = on_news
-        self.collecting = False
-        """Whether the hub queues items."""
-        self.ended = ""
-        """Why the timeline must end: this master has stopped serving, or the token has changed."""
-        self.queued_bytes = 0
-        """The weight of the queued items."""
-        self._budget = budget
-        self._queue = deque[Item]()
-        self._proof, self._admitted_index = b"", FOREVER  # FOREVER: not admitted
-        self._token, self._token_index = b"", 0  # newest token change in the log; can be after `_admitted_index`
-
-    # -- called by the hub ---------------------------------------------------------------------------------------------
-
-    def offer(self, item: Item) -> None:
-        """Queue an item. Drop the queue if it gets too long."""
-        if not self.collecting:
-            return
-        self._queue.append(item)
-        self._budget.note_queued(item)
-        self.queued_bytes += item.weight_bytes
-        if self.queued_bytes > MAX_QUEUED_BYTES:
-            self.drop()
-        else:
-            self.on_news()
-
-    def drop(self) -> None:
-        """Empty the queue and stop collecting. The timeline continues from SQLite."""
-        self.collecting = False
-        self._budget.note_removed(self._queue)
-        self._queue = deque()  # `clear` would keep up to 8 KiB
-        self.queued_bytes = 0
-        self.on_news()
-
-    def restart(self, following: Following) -> None:
-        """Drop the queue, the follows and the admission, because the whole state was replaced."""
-        self.following = following
-        self._admitted_index = FOREVER
-        self.drop()
-
-    def end(self, sentence: str) -> None:
-        self.ended = sentence
-        self.on_news()
-
-    def registered(self, token_sha256: bytes, entry_index: int) -> None:
-        """Record the token that this log entry sets for the name. End the timeline if its client has another one."""
-        self._token, self._token_index = token_sha256, entry_index
-        self._compare()
-
-    # -- called by the timeline ----------------------------------------------------------------------------------------
-
-    @property
-    def admitted(self) -> bool:
-        """Whether the client's token was checked."""
-        return self._admitted_index < FOREVER
-
-    def admit(self, proof: bytes, index: int) -> None:
-        """Record that the client's token, with the hash `proof`, was valid at log index `index`."""
-        self._proof, self._admitted_index = proof, index
-        self._compare()
-
-    def take(self, max_bytes: int) -> list[Item]:
-        """Remove and return the items of one message; none if the queue is empty."""
-        taken = take_message(self._queue, max_bytes)
-        self._budget.note_removed(taken)
-        for item in taken:
-            self.queued_bytes -= item.weight_bytes
-        return taken
-
-    @property
-    def whole_index(self) -> int:
-        """The argument of Progress.deliver for the items that were taken last."""
-        return whole_index_before(self._queue)
-
-    def _compare(self) -> None:
-        if self._token not in (b"", self._proof) and self._token_index > self._admitted_index:
-            self.end("the token of this name was changed")
 
 
 @dataclass(slots=True, eq=False)
@@ -128,12 +43,15 @@ class Activity:
 class Hub:
     """The hub of a master; implements replication.interface.Listener."""
 
-    def __init__(self) -> None:
+    def __init__(self, tasks: Tasks) -> None:
         self.index = 0
         """The hub has received all effects up to this log index; 0 before the first."""
         self.budget = Budget()
         self._by_follower: dict[Follower, set[Subscription]] = {}
         self._audience = Audience()
+        self._fan_out = FanOut(self._by_follower, self.budget)
+        self._tasks = tasks
+        self._is_taking_turns = False
         self._activities = set[Activity]()
         self._refusals: set[Callable[[NotServing], None]] = set()
 
@@ -151,6 +69,9 @@ class Hub:
                 self._apply_write(effect)
         for deletion in waiting:
             self._apply_deletion(deletion)
+        if not self._is_taking_turns and self._take_turn():
+            self._is_taking_turns = True
+            self._tasks.start("fan-out", self._take_turns())
 
     def installed(self, applied_index: int) -> None:
         self.index = applied_index
@@ -212,6 +133,11 @@ class Hub:
         subscription.collecting = True
         return max(self.index, subscription.following.index)
 
+    def whole_index(self, subscription: Subscription, taken: Delivery) -> int:
+        """Return the argument of Progress.deliver for a message with deletions, which has just left this queue."""
+        not_offered = (waiting for waiting in self._fan_out.waiting if taken.deleted[-1] not in waiting.deleted)
+        return whole_index_before(chain(subscription.queue, not_offered))
+
     @contextmanager
     def refusal(self, on_refusal: Callable[[NotServing], None]) -> Iterator[None]:
         """Call `on_refusal` if this master stops serving during the block."""
@@ -239,9 +165,9 @@ class Hub:
             activity.users.add(user_of(effect.command.write))
         match effect.command.write:
             case Post(author, texts):
-                if followers := self._audience.of(author, effect.answer.position):
+                if audience := self._audience.of(author):
                     for batch in split(_posts(effect, author, texts), message_size.MIN_BYTES):
-                        self._hand_out(batch, followers)
+                        self._hand_out(batch, audience)
             case Follow(user) | Unfollow(user):
                 for activity in self._activities:
                     activity.follows.append(effect)
@@ -254,20 +180,33 @@ class Hub:
     def _apply_deletion(self, deletion: StoredDeletion) -> None:
         for activity in self._activities:
             activity.users.add(deletion.author)
-        audience = self._audience.of(deletion.author, deletion.position)
-        if followers := [follower for follower in audience if follower.wants_deletions]:
-            self._hand_out(Deleted(deletion), followers)
+        if audience := self._audience.of(deletion.author):
+            self._hand_out(Deleted(deletion), audience)
 
-    def _hand_out(self, item: Item, followers: Sequence[Follower]) -> None:
-        for follower in followers:
-            for subscription in self._by_follower[follower]:
-                subscription.offer(item)
-        if self.budget.queued_bytes > self.budget.queues_limit_bytes:
-            self._drop_longest_queues()
+    def _hand_out(self, item: Item, audience: Followings) -> None:
+        self._fan_out.add(item, audience)
+        self._keep_budget()
 
-    def _drop_longest_queues(self) -> None:
-        """Free half of the room for queues. This visits all subscriptions, so it must be rare."""
+    async def _take_turns(self) -> None:
+        while True:
+            if not self._take_turn():
+                self._is_taking_turns = False
+                return
+            await asyncio.sleep(0)
+
+    def _take_turn(self) -> bool:
+        """Return whether further offers wait."""
+        self._fan_out.take_turn()
+        self._keep_budget()
+        return self._fan_out.waiting_offers > 0
+
+    def _keep_budget(self) -> None:
+        """If the queues exceed their room, free half of it. That visits all subscriptions, so it must be rare."""
+        if self.budget.queued_bytes <= self.budget.queues_limit_bytes:
+            return
         wanted_bytes = self.budget.queues_limit_bytes // 2
+        if sum(map(counted_bytes, self._fan_out.waiting)) > wanted_bytes:
+            self._fan_out.drop()
         for subscription in sorted(self._all(), key=lambda one: one.queued_bytes, reverse=True):
             if self.budget.queued_bytes <= wanted_bytes:
                 return

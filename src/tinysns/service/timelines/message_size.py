@@ -26,12 +26,10 @@ class MessageSize:
 
     @property
     def limit_bytes(self) -> int:
-        return min(max(MIN_BYTES, int(_SHARE * self._recent_bytes(self._clock()))), MAX_BYTES)
+        self.note_sent(0)
+        return min(max(MIN_BYTES, int(_SHARE * self._sent_bytes)), MAX_BYTES)
 
     def note_sent(self, size_bytes: int) -> None:
         now = self._clock()
-        self._sent_bytes = self._recent_bytes(now) + size_bytes
+        self._sent_bytes = self._sent_bytes * math.exp((self._sent_at - now) / _RECENT_SECONDS) + size_bytes
         self._sent_at = now
-
-    def _recent_bytes(self, now: float) -> float:
-        return self._sent_bytes * math.exp((self._sent_at - now) / _RECENT_SECONDS)

@@ -10,12 +10,10 @@ So items must arrive here in this order:
 - Deletions ascend by their *place*: their entry, then the position of their post.
 """
 
-from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Self
 
 from tinysns.domain.positions import end_of, entry_of
-from tinysns.service.timelines.batches import Batch, Deleted, Item
 from tinysns.service.timelines.news import Delivery
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
@@ -55,30 +53,32 @@ class Progress:
         """Return whether all posts and deletions up to this entry are handled."""
         return self.position >= end_of(index) and (self.deletion_place is None or self.deletions_cursor >= index)
 
-    def deliver(self, items: Iterable[Item], whole_index: int) -> Delivery | None:
+    def deliver(self, message: Delivery, whole_index: int) -> Delivery | None:
         """Move over the items of one message. Return those that were not handled, or None if all were.
 
         `whole_index`: no further deletion follows from the entries up to this one. A message can end inside an entry.
         """
-        batches = list[Batch]()
-        deleted = list[Deleted]()
-        for item in items:
-            if isinstance(item, Batch):
-                if rest := item.after(self.position):
-                    self.position = rest.last_position
-                    batches.append(rest)
-            elif self.deletion_place and item.place > self.deletion_place:
-                self.deletion_place = item.place
-                deleted.append(item)
-        if not deleted:
-            return Delivery(batches) if batches else None
-        self._pass_deletions(min(deleted[-1].entry_index, whole_index))
-        return Delivery(batches, deleted=deleted, deletions_cursor=self.deletions_cursor)
+        if message.batches and message.batches[0].first_position <= self.position:
+            rests = (batch.after(self.position) for batch in message.batches)
+            message = replace(message, batches=[rest for rest in rests if rest])
+        if message.batches:
+            self.position = message.batches[-1].last_position
+        if message.deleted:
+            message = self._deliver_deletions(message, whole_index)
+        return message if message.weight_bytes else None
 
     def pass_entries(self, last_index: int) -> None:
         """Record that all posts and deletions up to this entry are handled."""
         self.position = max(self.position, end_of(last_index))
         self._pass_deletions(last_index)
+
+    def _deliver_deletions(self, message: Delivery, whole_index: int) -> Delivery:
+        deleted = [one for one in message.deleted if self.deletion_place and one.place > self.deletion_place]
+        if not deleted:
+            return Delivery(message.batches)
+        self.deletion_place = deleted[-1].place
+        self._pass_deletions(min(deleted[-1].entry_index, whole_index))
+        return Delivery(message.batches, deleted=deleted, deletions_cursor=self.deletions_cursor)
 
     def _pass_deletions(self, last_index: int) -> None:
         if self.deletion_place:

@@ -22,7 +22,7 @@ from tinysns.runtime.garbage import drop_tracebacks
 from tinysns.service.call_limits import failed
 from tinysns.service.reads.admission import proof_of
 from tinysns.service.timelines.feed import Feed, Timelines
-from tinysns.service.timelines.news import Delivery, Ended
+from tinysns.service.timelines.news import Delivery, Ended, News
 from tinysns.wire.v1.sns_pb2 import TimelineEnd, TimelineNews, TimelineOrder, TimelineRequest
 
 MAX_MORE_ORDERS = 31  # the orders of one message take one turn of the event loop
@@ -46,7 +46,8 @@ class SharedStream:
         """Return when the client ends its side. Raise CallFailed."""
         reading = asyncio.create_task(self._read(), name="read timeline orders")
         try:
-            await self._write()
+            # Each step of a task resumes all its frames. Those of gRPC's task would add a tenth to a delivery.
+            await asyncio.create_task(self._write(), name="write timeline news")
             await reading
         finally:
             self._heartbeat.close()
@@ -55,42 +56,42 @@ class SharedStream:
             await asyncio.gather(reading, return_exceptions=True)
 
     async def _write(self) -> None:
-        while (message := await self._next_message()) is not None:
-            await self._context.write(message)
-            del message  # an idle stream must not keep it
-
-    async def _next_message(self) -> bytes | None:
-        """Return None when the client has ended its side."""
+        """Return when the client has ended its side."""
         while True:
             number, news = await self._feed.next()
-            if isinstance(news, Ended):
-                if number == _STREAM:
-                    return None
-                message = TimelineNews(timeline=number, end=_end(news.error))
-                self._end_sent.set()
-            elif not isinstance(news, Delivery):
-                continue
-            elif number == _ORDER_LIMIT:
-                message = TimelineNews(max_more_orders=MAX_MORE_ORDERS)
-            elif number != _STREAM:
-                message = TimelineNews(timeline=number, posts=news.serialised())
-            elif self._feed.numbers:
-                message = TimelineNews()
-            else:
-                self._beating.pop(self._feed, None)
-                continue
-            if self._wants_shared_messages and number >= 0:
-                self._add_more(message)
-            if self._feed in self._beating:
-                message.heartbeat_ms = self._plan_heartbeat()
-            return message.SerializeToString()
+            if number == _STREAM and isinstance(news, Ended):
+                return
+            message = self._message(number, news)
+            del news  # the budget counts only the message
+            if message is not None:
+                await self._context.write(message)
+            del message  # an idle stream must not keep it
 
-    def _add_more(self, message: TimelineNews) -> None:
-        for number, news in self._feed.more():
-            if isinstance(news, Delivery):
-                message.more.add(timeline=number, posts=news.serialised())
-            elif isinstance(news, Ended):
-                message.more.add(timeline=number, end=_end(news.error))
+    def _message(self, number: int, news: News) -> bytes | None:
+        """Return the message that begins with these news, or None if they need none."""
+        if isinstance(news, Ended):
+            message = TimelineNews(timeline=number, end=_end(news.error))
+            self._end_sent.set()
+        elif not isinstance(news, Delivery):
+            return None
+        elif number == _ORDER_LIMIT:
+            message = TimelineNews(max_more_orders=MAX_MORE_ORDERS)
+        elif number != _STREAM:
+            message = TimelineNews(timeline=number, posts=news.serialised())
+        elif self._feed.numbers:
+            message = TimelineNews()
+        else:
+            self._beating.pop(self._feed, None)
+            return None
+        if self._wants_shared_messages and number >= 0:
+            for other_number, other in self._feed.more():
+                if isinstance(other, Delivery):
+                    message.more.add(timeline=other_number, posts=other.serialised())
+                elif isinstance(other, Ended):
+                    message.more.add(timeline=other_number, end=_end(other.error))
+        if self._feed in self._beating:
+            message.heartbeat_ms = self._plan_heartbeat()
+        return message.SerializeToString()
 
     async def _read(self) -> None:
         try:

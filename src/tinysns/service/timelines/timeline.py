@@ -38,6 +38,7 @@ from tinysns.service.timelines.news import Delivery, Ended, News, Opened
 from tinysns.service.timelines.opening import FIRST_PAGE_POSTS, Opening, TimelinePage, read_opening, read_page
 from tinysns.service.timelines.progress import Progress, wants_deletions
 from tinysns.service.timelines.read_queue import ReadQueue
+from tinysns.storage.schema import FOREVER
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 log = logging.getLogger(__name__)
@@ -123,14 +124,14 @@ class Timeline:
             return news.weight_bytes if isinstance(news, Delivery) else 0
         return self._subscription.queued_bytes
 
-    def pull(self, max_bytes: int) -> News | None:
-        """Return the next news, or None if there is none at the moment. `max_bytes`: the limit for live items."""
+    def pull(self) -> News | None:
+        """Return the next news, or None if there is none at the moment."""
         if self._subscription.ended:
             return Ended(NotServing(self._subscription.ended))
         if self._unsent:
             return self._unsent.popleft()
         if self._state is State.LIVE:
-            return self._pull_live(max_bytes)
+            return self._pull_live()
         if self._sent is not None:
             self._sent.set_result(None)
             self._sent = None
@@ -143,13 +144,16 @@ class Timeline:
             self._task.cancel()
             self._task = None  # its traceback refers to this timeline. That must be no cycle (runtime/garbage.py)
 
-    def _pull_live(self, max_bytes: int) -> Delivery | None:
+    def _pull_live(self) -> Delivery | None:
         subscription = self._subscription
         if not subscription.collecting:
             self._become_catching_up()
             return None
-        while items := subscription.take(max_bytes):
-            if delivery := self._progress.deliver(items, subscription.whole_index):
+        while subscription.queue:
+            is_short = subscription.queued_bytes <= message_size.MIN_BYTES  # then it fits any limit
+            taken = subscription.take(message_size.MIN_BYTES if is_short else self._sources.message_limit_bytes)
+            whole_index = self._sources.hub.whole_index(subscription, taken) if taken.deleted else FOREVER
+            if delivery := self._progress.deliver(taken, whole_index):
                 return delivery
         return None
 
