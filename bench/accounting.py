@@ -74,6 +74,11 @@ def reset_peak(pid: int) -> int:
     return resident_bytes(pid)
 
 
+def cpu_ns(pid: int) -> int:
+    """Return the CPU time of all threads of a process, also of ended ones. Raises OSError if the process has ended."""
+    return time.clock_gettime_ns((~pid << 3) | _CPU_CLOCK)
+
+
 def usage(pid: int) -> Usage:
     """Return what a process has used. Raises OSError if it has ended."""
     wakeups = switches = 0
@@ -82,8 +87,7 @@ def usage(pid: int) -> Usage:
             fields = _fields(task / "status")
             wakeups += fields.get(_VOLUNTARY, 0)
             switches += fields.get(_VOLUNTARY, 0) + fields.get(_INVOLUNTARY, 0)
-    cpu_ns = time.clock_gettime_ns((~pid << 3) | _CPU_CLOCK)  # of all threads, also of ended ones
-    return Usage(cpu_ns, wakeups, switches)
+    return Usage(cpu_ns(pid), wakeups, switches)
 
 
 @contextlib.contextmanager

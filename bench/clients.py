@@ -25,7 +25,8 @@ from chaos.traffic.course_clients import CourseUser
 from tinysns.client import Client, Limits
 from tinysns.local.local_cluster import HOWEVER_SLOW
 from tinysns.rpc import calls
-from tinysns.rpc.channels import open_channel
+from tinysns.rpc.channels import Opener, open_channel
+from tinysns.rpc.tls import MASTER, opener_for_clients
 from tinysns.runtime.tasks import EXIT_CRASH, Tasks
 from tinysns.wire.v1.router_pb2 import RouteRequest
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
@@ -158,6 +159,26 @@ class CourseCrowd(Crowd):
         async with open_channel(self._router) as channel:
             async for message in await CourseUser(channel, fan(index)).open_timeline():
                 self._receive(index, message.msg)
+
+
+class GrpcCrowd(Crowd):
+    """Each client makes one timeline call to this server, on a channel of its own.
+
+    With a `ca`, the channels are like those of the library. Without one, they are like those of course clients.
+    """
+
+    _AT_ONCE = 4  # as in LibraryCrowd
+
+    def __init__(self, address: str, ca: Path | None) -> None:
+        super().__init__()
+        self._address = address
+        self._open: Opener = opener_for_clients(ca, MASTER) if ca else open_channel
+
+    async def _read(self, index: int, cursor: int) -> None:
+        async with self._open(self._address) as channel:
+            async for message in calls.timeline(channel)(TimelineRequest(user=fan(index), after_position=cursor)):
+                for post in message.posts:
+                    self._receive(index, post.text)
 
 
 class CheapCrowd(Crowd):

@@ -3,23 +3,26 @@
 import os
 import signal
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from typing import Generic, TypeVar
 
 from bench import accounting
-from bench.clients import Author, CheapCrowd, Crowd
+from bench.clients import Author, CheapCrowd, Crowd, GrpcCrowd
 from bench.cluster.context import unique_name
 from bench.crowd.baseline import CrowdBaseline
 from bench.crowd.cluster import CrowdCluster
 from bench.crowd.rows import CLIENTS_CPU
 from bench.results import Measure, single
+from bench.writers import TEXT_BYTES
 from chaos.errors import CannotRun
 from chaos.traffic.helpers import Helper
 from chaos.waiting import complete
+from tinysns.local.local_settings import certificate
 
 _OPENING_FACTOR = 2  # clients get more time to connect than to receive a post
+_AFTER_POST_SECONDS = 0.01  # servers still work when the last client has a post
 
 _Crowd = TypeVar("_Crowd", bound=Crowd, covariant=True)
 
@@ -59,6 +62,13 @@ class Audience(Generic[_Crowd]):
             deliveries = self.count * len(self.deliver(seconds, every_seconds))
         return 1e6 * servers.cpu_seconds / deliveries, 1e6 * clients.cpu_seconds / deliveries
 
+    def next_post_cpu_us(self, pids: Collection[int]) -> float:
+        """Send one post of the usual length. Return what a delivery of it costs these processes together."""
+        before_ns = sum(map(accounting.cpu_ns, pids))
+        self._post_and_wait(time.monotonic(), TEXT_BYTES)
+        time.sleep(_AFTER_POST_SECONDS)
+        return (sum(map(accounting.cpu_ns, pids)) - before_ns) / 1000 / self.count
+
     def without_fault(self, row: str) -> Measure:
         """Measure like `after_fault`, but send no signal."""
         self.next_post_seconds()
@@ -87,9 +97,10 @@ class Audience(Generic[_Crowd]):
     def _watching_clients(self) -> AbstractContextManager[accounting.Span]:
         return accounting.watching({"the crowd": self.helper.process.pid})
 
-    def _post_and_wait(self, began: float) -> float:
+    def _post_and_wait(self, began: float, text_bytes: int = 0) -> float:
         self._number += 1
-        self._post(f"{self._tag} {self._number}")
+        text = f"{self._tag} {self._number}"
+        self._post(f"{text} ".ljust(text_bytes, "x") if text_bytes else text)
         return self._wait(began, self._wait_seconds, "the next post")
 
     def _wait(self, began: float, seconds: float, what: str) -> float:
@@ -116,6 +127,23 @@ def of_baseline(count: int, wait_seconds: float) -> Iterator[tuple[Audience[Crow
     """Open the timelines of a cheap crowd at a new baseline server. Also yield the pid of that server."""
     with Helper("the baseline server", CrowdBaseline) as server:
         create = partial(CheapCrowd, server.call(CrowdBaseline.listen))
-        with Helper("the crowd of the baseline", create) as crowd:
-            audience = Audience(crowd, count, lambda text: server.call(CrowdBaseline.post, text), wait_seconds)
-            yield audience, server.process.pid
+        yield from _of_server(server, create, count, wait_seconds)
+
+
+@contextmanager
+def of_tuned_baseline(
+    cluster: CrowdCluster, count: int, wait_seconds: float, *, has_tls: bool
+) -> Iterator[tuple[Audience[Crowd], int]]:
+    """Open the timelines of gRPC clients at a new baseline server that is tuned like a master. Also yield its pid."""
+    ca, own, _ = certificate(cluster.local.folder, "h1.master")
+    with Helper("the baseline server", CrowdBaseline) as server:
+        address = server.call(CrowdBaseline.listen_like_master, own.read_bytes() if has_tls else None)
+        yield from _of_server(server, partial(GrpcCrowd, address, ca if has_tls else None), count, wait_seconds)
+
+
+def _of_server(
+    server: Helper[CrowdBaseline], create: Callable[[], Crowd], count: int, wait_seconds: float
+) -> Iterator[tuple[Audience[Crowd], int]]:
+    with Helper("the crowd of the baseline", create) as crowd:
+        audience = Audience(crowd, count, lambda text: server.call(CrowdBaseline.post, text), wait_seconds)
+        yield audience, server.process.pid

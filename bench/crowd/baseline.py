@@ -2,6 +2,8 @@
 
 import asyncio
 import gc
+import os
+import threading
 import time
 
 import grpc
@@ -14,6 +16,38 @@ from tinysns.wire.v1.sns_pb2 import PostPage, Posts, TimelinePost, TimelineReque
 class CrowdBaseline(BaselineServer):
     async def listen(self) -> str:
         address = await super().listen()
+        self._add_calls()
+        return address
+
+    async def listen_like_master(self, pem: bytes | None) -> str:
+        """Start to serve with the tuning of a master that has many timelines, and return the address.
+
+        `pem`: the key and the certificate; None: no TLS.
+        """
+        self._server = grpc.aio.server(options=[("grpc.http2.bdp_probe", 0)])
+        self._add_calls()
+        if pem:
+            port = self._server.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(pem, pem)]))
+        else:
+            port = self._server.add_insecure_port("127.0.0.1:0")
+        await self._server.start()
+        # tinysns/rpc/poller.py explains this policy. The baseline has its own copy, so that it stays the same for all
+        # commits.
+        for thread in threading.enumerate():
+            if "_poll_wrapper" in thread.name and thread.native_id:
+                os.sched_setscheduler(thread.native_id, os.SCHED_BATCH, os.sched_param(0))
+        gc.disable()
+        return f"127.0.0.1:{port}"
+
+    async def post(self, text: str) -> int:
+        """Send a post to all clients, and return its position."""
+        position = len(self._messages) + 1
+        self._messages.append(Posts(posts=[_post(position, STAR, text)]).SerializeToString())
+        self._posted.set()
+        self._posted.clear()
+        return position
+
+    def _add_calls(self) -> None:
         posts = [_post(2**32 + n, user(n), "x" * 140) for n in range(20)]
         self._page = PostPage(posts=posts, more=True).SerializeToString()
         self._messages: list[bytes] = []  # the one at index n has the position n + 1
@@ -24,15 +58,6 @@ class CrowdBaseline(BaselineServer):
         }
         self._server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler("tinysns.v1.Sns", handlers),))
         gc.freeze()  # like a master
-        return address
-
-    async def post(self, text: str) -> int:
-        """Send a post to all clients, and return its position."""
-        position = len(self._messages) + 1
-        self._messages.append(Posts(posts=[_post(position, STAR, text)]).SerializeToString())
-        self._posted.set()
-        self._posted.clear()
-        return position
 
     async def _get_posts(self, request: bytes, context: Context) -> bytes:
         return self._page

@@ -48,7 +48,8 @@ def _size_option(
 @_size_option("many-clients", "Use this many clients in `many`.", alias="many-readers")
 @_size_option(
     "course-clients",
-    "Use this many course clients in `course`, and timelines in `footprint` and `shared`.",
+    "Use this many clients in `course`, `course_delivery` and `library_delivery`,"
+    " and timelines in `footprint` and `shared`.",
     alias="course-readers",
 )
 @_size_option("users", "Put this many users into the usual graph.", least=100)
@@ -77,7 +78,8 @@ def command(
 ) -> None:
     """Measure a cluster on 127.0.0.1 with many clients and a power-law graph of users.
 
-    Library clients use TLS. The other clients and the baseline server do not. CPU times are those of all masters.
+    Library clients use TLS, and so does the baseline of `library_delivery`. The other clients and baselines do not.
+    CPU times are those of all masters, unless a row names other servers.
 
     Exit status: 1 a row has failed, 4 the run could not start or finish.
     """

@@ -24,6 +24,26 @@ ROWS = {
     "newest_20": ("CPU time for the newest 20 posts, following 20 users", "{value} ms; baseline: {baseline ms} ms"),
     "newest_2000": ("CPU time for the newest 20 posts, following 2,000 users", "{value} ms"),
     "delivery": ("CPU time for a delivery to one of {crowd} plain clients", "{µs} µs; baseline: {baseline µs} µs"),
+    "library_delivery": (
+        "CPU time of all servers for a delivery to one of {course_clients} Python clients",
+        "{value} times the baseline's; {µs} µs",
+    ),
+    "course_delivery": (
+        "CPU time of all servers for a delivery to one of {course_clients} course clients",
+        "{value} times the baseline's; {µs} µs",
+    ),
+    "fan_out": (
+        "Share of a fan-out of 10 posts to {open_timelines} timelines in which a master answers nothing",
+        "{value} of {all ms} ms of CPU time",
+    ),
+    "long_pages": (
+        "Longest wait of a usual page beside 16 pages with {follows} follows, as a share of these",
+        "{value} of {all ms} ms of CPU time",
+    ),
+    "many_follows": (
+        "CPU time to catch up with {follows} follows of 5 posts each, compared with a tenth of them with 50 each",
+        "{value} times as much; {many ms} ms",
+    ),
     "shared": ("Deliveries per CPU-second, with {course_clients} timelines on one Python client", "{value}"),
     "catch_up": ("Extra memory while {course_clients} timelines catch up", "{value} MiB"),
     "written": ("Bytes written to SQLite per 100-byte post, with 64 writers", "{value}"),

@@ -13,12 +13,13 @@ from pathlib import Path
 from bench import accounting
 from bench.checkout import Checkout
 from bench.clients import CheapCrowd, CourseCrowd, Crowd, LibraryCrowd, SharedCrowd
-from bench.crowd import audience, costs, footprint
+from bench.crowd import audience, costs, footprint, large_users
 from bench.crowd.audience import Audience
 from bench.crowd.cluster import CrowdCluster
 from bench.crowd.sizes import Sizes
-from bench.results import Measure, single
+from bench.results import Measure, ratios, single
 from chaos.errors import CannotRun
+from chaos.waiting import complete
 from tinysns.client import SnsError
 from tinysns.domain import pace
 from tinysns.runtime.process import CannotStart
@@ -127,6 +128,51 @@ def _delivery(setup: Setup) -> Iterator[Measure]:
         yield single("delivery", ours / baseline, "x", {"µs": ours, "baseline µs": baseline})
 
 
+def _library_delivery(setup: Setup) -> Iterator[Measure]:
+    with setup.running(0, hosts=3) as cluster:
+        create = partial(LibraryCrowd, cluster.local.client_routers, cluster.local.ca)
+        yield _beside_baseline("library_delivery", cluster, create, setup.sizes, has_tls=True)
+
+
+def _course_delivery(setup: Setup) -> Iterator[Measure]:
+    with setup.running(0, hosts=3) as cluster:
+        create = partial(CourseCrowd, cluster.local.router)
+        yield _beside_baseline("course_delivery", cluster, create, setup.sizes, has_tls=False)
+
+
+def _beside_baseline(
+    row: str, cluster: CrowdCluster, create: Callable[[], Crowd], sizes: Sizes, *, has_tls: bool
+) -> Measure:
+    """Compare the CPU time of a delivery. The servers post in turns, so a change in speed affects them alike."""
+    count, pids = sizes.course_clients, cluster.pids().values()
+    complete(large_users.add_fans(cluster, count))
+    ours_us, baseline_us = [], []
+    with (
+        audience.of_cluster(cluster, create, count, sizes.wait_seconds) as crowd,
+        audience.of_tuned_baseline(cluster, count, sizes.wait_seconds, has_tls=has_tls) as (baseline, pid),
+    ):
+        time.sleep(pace.crowd_seconds(count))  # library clients open their spare links during this time
+        for _ in range(sizes.turns):
+            ours_us.append(crowd.next_post_cpu_us(pids))
+            baseline_us.append(baseline.next_post_cpu_us([pid]))
+    return ratios(row, ("µs", ours_us), ("baseline µs", baseline_us))
+
+
+def _fan_out(setup: Setup) -> Iterator[Measure]:
+    with setup.running(0, hosts=3) as cluster:
+        yield complete(large_users.fan_out("fan_out", cluster, setup.sizes))
+
+
+def _long_pages(setup: Setup) -> Iterator[Measure]:
+    with setup.running(0, hosts=1) as cluster:
+        yield complete(large_users.long_pages("long_pages", cluster, setup.sizes))
+
+
+def _many_follows(setup: Setup) -> Iterator[Measure]:
+    with setup.running(0, hosts=1) as cluster:
+        yield complete(large_users.many_follows("many_follows", cluster, setup.sizes))
+
+
 def _shared(setup: Setup) -> Iterator[Measure]:
     with setup.running(setup.sizes.users) as cluster:
         create = partial(SharedCrowd, cluster.local.client_routers, cluster.local.ca)
@@ -189,6 +235,11 @@ SCENARIOS = {
     "course": Scenario(_course, ("course",)),
     "newest": Scenario(_newest, ("newest_20", "newest_2000")),
     "delivery": Scenario(_delivery, ("delivery",)),
+    "library_delivery": Scenario(_library_delivery, ("library_delivery",), lambda _: ()),
+    "course_delivery": Scenario(_course_delivery, ("course_delivery",), lambda _: ()),
+    "fan_out": Scenario(_fan_out, ("fan_out",), lambda _: ()),
+    "long_pages": Scenario(_long_pages, ("long_pages",), lambda _: ()),
+    "many_follows": Scenario(_many_follows, ("many_follows",), lambda _: ()),
     "shared": Scenario(_shared, ("shared",)),
     "footprint": Scenario(_footprint, ("catch_up", "written")),
     "state": Scenario(_state, ("memory", "start"), lambda sizes: (sizes.state_users,)),
