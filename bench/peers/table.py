@@ -107,9 +107,9 @@ def conditions(plan: Plan, cores: int) -> list[str]:
         "All clients use Python with asyncio and uvloop. The unbatched writers share one process and one client, "
         "and each has one post in flight. If that process takes most of a core, it limits the rate: compare the CPU "
         "per post. Each subscriber has a client of its own.",
-        "Downtime is measured as in a chaos test: from the SIGKILL, SIGSTOP or signal 0 until the first later post is "
-        "acknowledged. That writer has one post in flight. After a SIGSTOP, further long waits are added until all "
-        "nodes are healthy again. A sample is one fault. "
+        "Downtime is measured as in a chaos test: from the SIGKILL or signal 0 until the first later post is "
+        "acknowledged. That writer has one post in flight. For a leader that hangs, the figure is the longest wait for "
+        "one post, between the SIGSTOP and the time when all nodes are healthy again. A sample is one fault. "
         f"In the rows with one writer, it posts every {1000 * plan.every_seconds:g} ms to one subscriber. "
         f"Each sample of a rate takes about {plan.sample_seconds:g} s on a new cluster, and the systems take turns.",
         f"During faults, the writers of etcd and NATS retry on all nodes at once after about {1000 * TRY_SECONDS:g} "
