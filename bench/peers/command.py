@@ -26,7 +26,7 @@ from typing import NamedTuple
 import click
 
 from bench import checkout, scratch
-from bench.peers.etcd import Etcd
+from bench.peers.etcd import Etcd, EtcdWithTls
 from bench.peers.jetstream import JetStream
 from bench.peers.system import Cluster
 from bench.peers.table import COUNTS, QUICK, TITLES, Plan, Samples, conditions, markdown
@@ -43,13 +43,14 @@ DAMAGED = 1  # the exit status after a lost or duplicated post
 class System(NamedTuple):
     cluster: Callable[[Path, bool], Cluster]
     tuned: bool = False  # with shorter timeouts than its defaults
-    workloads: Collection[str] = WORKLOADS  # a tuned system runs only those that its timeouts affect
+    workloads: Collection[str] = WORKLOADS  # a variant of a system runs only those for which it exists
 
 
 SYSTEMS = {
     "tiny": System(TinySns),
     "tiny-tuned": System(TinySns, tuned=True, workloads=("stop", "single")),
     "etcd": System(Etcd),
+    "etcd-tls": System(EtcdWithTls, workloads=("subscribers",)),
     "etcd-tuned": System(Etcd, tuned=True, workloads=("kill", "stop", "single")),
     "nats": System(JetStream),
 }
@@ -69,7 +70,7 @@ def command(
 ) -> None:
     """Measure Tiny SNS, etcd and NATS JetStream in turns, with three nodes each on 127.0.0.1.
 
-    This takes up to ten minutes. Run it on an idle machine. A system whose server is not on the PATH is left out.
+    This takes about ten minutes. Run it on an idle machine. A system whose server is not on the PATH is left out.
 
     Exit status: 1 a system lost or duplicated a post, 4 a workload could not start or finish.
     """

@@ -3,9 +3,13 @@
 The clients call etcd's gRPC stubs directly, which takes less CPU time than the wrappers of aetcd.
 """
 
-from collections.abc import Callable, Sequence
+import contextlib
+import subprocess
+import sys
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property, partial
 from importlib.metadata import version
+from pathlib import Path
 from typing import Any
 
 import grpc
@@ -14,8 +18,11 @@ from aetcd import rpc
 from bench.peers import system
 from bench.peers.system import HOST, NODES, PeerCluster, PeerCrowd, PeerWriter
 from bench.writers import WAIT_SECONDS, text_of
+from chaos.errors import CannotRun
 from tinysns.local.local_cluster import until
+from tinysns.local.local_settings import certificate
 from tinysns.local.ports import free_ports
+from tinysns.rpc.tls import MASTER, client_credentials, named
 
 # With pre-vote, the default since etcd 3.5, a node that returns causes no second election.
 _TUNED = ("--election-timeout=50", "--heartbeat-interval=10", "--pre-vote=true")
@@ -27,9 +34,12 @@ _OPTIONS = (
     ("grpc.enable_http_proxy", 0),
     ("grpc.max_receive_message_length", -1),
 )
+_HOLDER = f"etcd.{MASTER}"  # the name in the certificate of all nodes
 
 
 class Etcd(PeerCluster):
+    _ca: Path | None = None  # None: clients do not use TLS
+
     @cached_property
     def _program(self) -> str:
         return system.find_program("etcd", "`make bench-peers` unpacks Debian's package")
@@ -52,7 +62,8 @@ class Etcd(PeerCluster):
         )
 
     def command(self, node: int) -> Sequence[str]:
-        clients, peers = f"http://{HOST}:{self.ports[node]}", self._peer_urls[node]
+        scheme = "https" if self._ca else "http"
+        clients, peers = f"{scheme}://{HOST}:{self.ports[node]}", self._peer_urls[node]
         return (
             self._program,
             f"--name=n{node}",
@@ -73,7 +84,7 @@ class Etcd(PeerCluster):
 
         async def agreed() -> bool:
             try:
-                statuses[:] = [await status_of(port) for port in self.ports]
+                statuses[:] = [await status_of(port, self._ca) for port in self.ports]
             except grpc.aio.AioRpcError:
                 return False
             return statuses[0].leader != 0 and all(status.leader == statuses[0].leader for status in statuses)
@@ -82,19 +93,46 @@ class Etcd(PeerCluster):
         return [status.header.member_id for status in statuses].index(statuses[0].leader)
 
     def writer(self, *, faults: bool) -> "EtcdWriter":
-        return EtcdWriter(self.ports, faults)
+        return EtcdWriter(self.ports, faults, self._ca)
 
     def crowd(self, author: str, first: int) -> Callable[[], PeerCrowd]:
-        return partial(Watches, self.ports, first)
+        return partial(Watches, self.ports, first, self._ca)
+
+
+class EtcdWithTls(Etcd):
+    """etcd with TLS on its ports for clients, and with a certificate like that of a master."""
+
+    def __init__(self, folder: Path, tuned: bool) -> None:
+        super().__init__(folder, tuned)
+        self._ca, self._certificate, self._key = certificate(folder, _HOLDER)
+
+    def conditions(self) -> str:
+        return (
+            f"Version {system.version_of(self._program)} with TLS for its clients, but not between its nodes. "
+            "It runs only the workload with many subscribers. Otherwise like etcd."
+        )
+
+    def command(self, node: int) -> Sequence[str]:
+        return (*super().command(node), f"--cert-file={self._certificate}", f"--key-file={self._key}")
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        command = (sys.executable, "-P", "-m", "tinysns.local.authority", self._certificate.parent, _HOLDER)
+        done = subprocess.run(command, capture_output=True, text=True)
+        if done.returncode:
+            raise CannotRun(f"cannot make a certificate for etcd: {done.stderr.strip()[-300:]}")
+        with super().running():
+            yield
 
 
 class EtcdWriter(PeerWriter):
-    def __init__(self, ports: Sequence[int], faults: bool) -> None:
+    def __init__(self, ports: Sequence[int], faults: bool, ca: Path | None) -> None:
         super().__init__(ports, faults)
+        self._ca = ca
         self._stubs: dict[int, Any] = {}
 
     async def open(self, node: int) -> None:
-        channel = channel_to(self.ports[node])  # a new one: the old one may wait before it connects again
+        channel = channel_to(self.ports[node], self._ca)  # a new one: the old one may wait before it connects again
         await channel.channel_ready()
         self._stubs[node] = rpc.KVStub(channel)
 
@@ -109,10 +147,14 @@ class EtcdWriter(PeerWriter):
 
 
 class Watches(PeerCrowd):
+    def __init__(self, ports: Sequence[int], first: int, ca: Path | None) -> None:
+        super().__init__(ports, first)
+        self._ca = ca
+
     async def _read(self, index: int, cursor: int) -> None:
         first, end = f"{self._tag}/".encode(), f"{self._tag}0".encode()  # "0" is the character after "/"
         create = rpc.WatchCreateRequest(key=first, range_end=end, start_revision=1)
-        async with channel_to(self._port(index)) as channel:
+        async with channel_to(self._port(index), self._ca) as channel:
             call = rpc.WatchStub(channel).Watch(wait_for_ready=True)
             await call.write(rpc.WatchRequest(create_request=create))
             async for response in call:
@@ -120,12 +162,16 @@ class Watches(PeerCrowd):
                     self._receive(index, event.kv.value.decode())
 
 
-def channel_to(port: int) -> grpc.aio.Channel:
-    return grpc.aio.insecure_channel(f"ipv4:{HOST}:{port}", _OPTIONS)
+def channel_to(port: int, ca: Path | None = None) -> grpc.aio.Channel:
+    """Return a channel to a node. With a `ca`, it uses TLS."""
+    target = f"ipv4:{HOST}:{port}"
+    if ca:
+        return grpc.aio.secure_channel(target, client_credentials(ca), (*_OPTIONS, named(MASTER)))
+    return grpc.aio.insecure_channel(target, _OPTIONS)
 
 
-async def status_of(port: int) -> Any:
+async def status_of(port: int, ca: Path | None = None) -> Any:
     """Return the status of a node once it has caught up, which a linearizable read proves."""
-    async with channel_to(port) as channel:
+    async with channel_to(port, ca) as channel:
         await rpc.KVStub(channel).Range(rpc.RangeRequest(key=b"health"), timeout=1)
         return await rpc.MaintenanceStub(channel).Status(rpc.StatusRequest(), timeout=1)

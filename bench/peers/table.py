@@ -16,7 +16,7 @@ _Columns: TypeAlias = dict[str, dict[str, Entry]]  # by the title of the system,
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The sizes of a run. With these, all systems together take less than ten minutes on two quiet cores."""
+    """The sizes of a run. With these, all systems together take about ten minutes on two quiet cores."""
 
     writers: int = 64
     subscribers: int = 500
@@ -39,6 +39,7 @@ TITLES = {
     "tiny-tuned": "Tiny SNS, tuned",
     "theirs": "Tiny SNS, other commit",
     "etcd": "etcd",
+    "etcd-tls": "etcd with TLS",
     "etcd-tuned": "etcd, tuned",
     "nats": "NATS JetStream",
 }

@@ -13,7 +13,7 @@ import pytest
 from bench.checkout import Checkout
 from bench.peers.command import SYSTEMS, measures_of, turns
 from bench.peers.table import Plan, comparison
-from bench.peers.workloads import damage
+from bench.peers.workloads import WORKLOADS, damage
 from bench.results import Results, entries
 
 
@@ -46,6 +46,11 @@ def test_a_rate_comes_from_three_starts_in_turns() -> None:
         *("kill tiny", "kill etcd"),
         *("writers tiny", "writers etcd", "writers etcd", "writers tiny", "writers tiny", "writers etcd"),
     ]
+
+
+def test_etcd_with_tls_only_takes_turns_for_deliveries() -> None:
+    found = turns([*WORKLOADS], {"etcd-tls": SYSTEMS["etcd-tls"]}, Plan())
+    assert {workload for workload, _, _ in found} == {"subscribers"}
 
 
 def test_a_rate_is_compared_with_that_of_etcd_in_the_same_round() -> None:
