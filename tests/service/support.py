@@ -367,12 +367,12 @@ async def fails(call: grpc.aio.Call, code: str, details: str = "") -> tuple[str,
 
 def delay_backlogs(master: Member) -> threading.Event:
     """Let each opening of a timeline wait for a moment, or until the returned event is set."""
-    over, run = threading.Event(), master.services.reads.run
+    over, run = threading.Event(), master.services.reads.run_in
 
-    async def late(query: Callable[..., object], *arguments: object) -> object:
+    async def late(lane: object, query: Callable[..., object], *arguments: object) -> object:
         if query is read_opening:
             await asyncio.to_thread(over.wait, 0.3)
-        return await run(query, *arguments)
+        return await run(lane, query, *arguments)
 
-    master.services.reads.run = late
+    master.services.reads.run_in = late
     return over

@@ -43,7 +43,8 @@ def measured() -> Iterator[Callable[[], int]]:
 
 
 async def until_read(world: World, queries: int) -> None:
-    await until(lambda: len(world.reads.asked) >= queries and not world.timelines.queue._admitted)
+    lanes = world.timelines.queue.lanes.values()
+    await until(lambda: len(world.reads.asked) >= queries and not any(lane._admitted for lane in lanes))
 
 
 @pytest.mark.parametrize("kind", TEXTS)

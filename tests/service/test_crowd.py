@@ -17,6 +17,7 @@ from tinysns.client import Client, Limits
 from tinysns.domain import pace
 from tinysns.rpc.failures import info, retry_seconds
 from tinysns.runtime.waker import WAKES_PER_TURN, Waker
+from tinysns.service.reads.query_runner import Lane
 from tinysns.service.timelines import read_queue
 from tinysns.service.timelines.opening import read_opening
 from tinysns.service.timelines.shared_stream import SharedStream
@@ -34,15 +35,15 @@ class Openings:
         self.running = asyncio.Event()
         self.running.set()
         for master in masters:
-            master.services.reads.run = self._delayed(master.services.reads.run)
+            master.services.reads.run_in = self._delayed(master.services.reads.run_in)
 
     def _delayed(self, run: Callable[..., object]) -> Callable[..., object]:
-        async def delayed(query: object, *arguments: object) -> object:
+        async def delayed(lane: Lane, query: object, *arguments: object) -> object:
             if query is read_opening:
                 self.count += 1
                 await asyncio.sleep(self.seconds)
                 await self.running.wait()
-            return await run(query, *arguments)
+            return await run(lane, query, *arguments)
 
         return delayed
 
@@ -80,7 +81,7 @@ async def test_a_full_queue_gives_each_further_client_its_own_time_to_return(
     await master.login("follower")
     openings = Openings(master)
     openings.running.clear()
-    queue = master.services.timelines.queue
+    queue = master.services.timelines.queue.lanes[Lane.SHORT]
     queue._query_seconds = 16.0  # two seconds apart
     admitted = [NativeTimeline(master, "follower") for _ in range(read_queue.MAX_RUNNING + 2)]
     await until(lambda: queue._admitted == len(admitted))
@@ -103,7 +104,7 @@ async def test_a_master_does_no_work_for_clients_that_left_while_they_waited(mas
     openings = Openings(master)
     openings.running.clear()
     timelines = [NativeTimeline(master, "follower") for _ in range(50)]
-    await until(lambda: master.services.timelines.queue._admitted == 50)
+    await until(lambda: master.services.timelines.queue.lanes[Lane.SHORT]._admitted == 50)
     waiting = master.counters.open_streams
     for timeline in reversed(timelines):
         timeline.call.cancel()

@@ -34,6 +34,7 @@ from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Outcom
 from tinysns.runtime.tasks import Tasks
 from tinysns.service.counters import Counters
 from tinysns.service.reads.queries import Queries
+from tinysns.service.reads.query_runner import Lane
 from tinysns.service.timelines import audience
 from tinysns.service.timelines.feed import Timelines
 from tinysns.service.timelines.hub import Hub
@@ -69,12 +70,12 @@ class GatedReads(Queries):
         self.asked: list[object] = []
         self.authors_read = 0  # openings that also read the user's follows
 
-    async def run(self, query: Callable[..., T], *arguments: object) -> T:
+    async def run_in(self, lane: Lane, query: Callable[..., T], *arguments: object) -> T:
         self.asked.append(query)
         self.authors_read += query is read_opening and arguments[-1]
         if query is read_page and self.stale:
             return self.stale.pop(0)
-        read = super().run(query, *arguments)
+        read = super().run_in(lane, query, *arguments)
         if query not in self.gated:
             return await read
         self.under_way += 1

@@ -11,14 +11,16 @@ import threading
 import pytest
 
 from tests.storage.logs import CLUSTER, Log
+from tests.waiting import until
 from tinysns.rpc.failures import CallFailed, unknown_user
 from tinysns.service.reads import query_runner
-from tinysns.service.reads.query_runner import QueryRunner
+from tinysns.service.reads.query_runner import Lane, LongQuery, QueryRunner
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 
 BLOCKS_READ = query_runner._blocks_read
 COUNT = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?) SELECT count(*) FROM n"
+LONG_ROWS = query_runner.MAX_SHORT_STEPS // 5  # each takes more than ten steps
 
 
 @pytest.fixture
@@ -35,7 +37,7 @@ def lookups(machine):
 
 @pytest.fixture
 def runner(lookups, monkeypatch):
-    """A runner for which no query is long, however busy the machine is. Each test brings back one limit."""
+    """A runner for which no query is slow, however busy the machine is. Each test brings back one limit."""
     for limit in ("MAX_CPU_SECONDS", "MAX_SECONDS", "THREADS_FACTOR"):
         monkeypatch.setattr(query_runner, limit, math.inf)
     monkeypatch.setattr(query_runner, "_blocks_read", lambda: 0)
@@ -59,21 +61,21 @@ async def test_a_query_uses_a_thread_while_the_state_is_busy(lookups, answers):
 
 
 @pytest.mark.parametrize("limit", ["MAX_CPU_SECONDS", "MAX_SECONDS"])
-async def test_a_thread_repeats_a_long_query_and_takes_the_next_ones(runner, lookups, monkeypatch, limit):
+async def test_a_thread_repeats_a_slow_query_and_takes_the_next_ones(runner, lookups, monkeypatch, limit):
     monkeypatch.setattr(query_runner, limit, 0.001)
     tries = []
 
     def count():
         with lookups.view() as view:
             tries.append((is_on_loop(), view.database))
-            return view.database.execute(COUNT, (1 << 60 if is_on_loop() else 100_000,)).fetchall()
+            return view.database.execute(COUNT, (1 << 60 if is_on_loop() else 1000,)).fetchall()
 
-    assert await runner.run(count) == [(100_000,)]
+    assert await runner.run(count) == [(1000,)]
     assert tries == [(True, tries[0][1]), (False, tries[0][1])]
     assert not await runner.run(is_on_loop)
 
 
-async def test_queries_return_to_the_loop_after_a_long_one(runner, monkeypatch):
+async def test_queries_return_to_the_loop_after_a_slow_one(runner, monkeypatch):
     monkeypatch.setattr(query_runner, "THREADS_FACTOR", 50)
     monkeypatch.setattr(query_runner, "MAX_SECONDS", 0.0)
     await runner.run(is_on_loop)
@@ -141,3 +143,74 @@ async def test_a_failed_or_cancelled_query_does_not_affect_the_next_one(runner, 
     outcomes = await asyncio.gather(*tasks, return_exceptions=True)
     assert list(map(type, outcomes)) == [asyncio.CancelledError, CallFailed, CallFailed, sqlite3.OperationalError, bool]
     assert connections == [connections[0]] * 2, "a refusal keeps its connection"
+
+
+class Counting:
+    """A long query. Its tries in the long lane wait until `may_end` is set."""
+
+    def __init__(self, lookups, rows=LONG_ROWS):
+        self._lookups, self._rows = lookups, rows
+        self.may_end = threading.Event()
+        self.long_tries = 0
+
+    def __call__(self):
+        with self._lookups.view() as view:
+            if threading.current_thread().name.startswith("sns-long-read"):
+                self.long_tries += 1
+                assert self.may_end.wait(60)
+            return view.database.execute(COUNT, (self._rows,)).fetchone()[0]
+
+
+@pytest.fixture
+def in_threads(lookups):
+    with contextlib.closing(QueryRunner(lookups, lambda: False)) as runner:
+        yield runner
+
+
+async def test_a_short_query_does_not_wait_for_long_ones(in_threads, lookups):
+    counting = Counting(lookups)
+    long_ones = asyncio.gather(*(in_threads.run(counting) for _ in range(16)))
+    await until(lambda: counting.long_tries)
+    assert await asyncio.wait_for(in_threads.run(Counting(lookups, 10)), 60) == 10
+    counting.may_end.set()
+    assert await long_ones == [LONG_ROWS] * 16
+    assert counting.long_tries == 16
+
+
+async def test_the_short_lane_reports_a_long_query(in_threads, lookups):
+    with pytest.raises(LongQuery):
+        await in_threads.run(Counting(lookups), Lane.SHORT)
+
+
+async def test_queries_that_wait_for_the_disk_run_in_parallel_and_once(in_threads, lookups, monkeypatch):
+    monkeypatch.setattr(query_runner, "_blocks_read", itertools.count().__next__)
+    disk, tries = threading.Barrier(4, timeout=60), []
+
+    def query():
+        tries.append(disk.wait())
+        return Counting(lookups, 1000)()
+
+    assert await asyncio.gather(*(in_threads.run(query) for _ in range(4))) == [1000] * 4
+    assert len(tries) == 4
+
+
+async def test_long_queries_end_when_their_callers_leave(in_threads, lookups):
+    endless = Counting(lookups, 1 << 60)
+    callers = [asyncio.create_task(in_threads.run(endless, Lane.LONG)) for _ in range(5)]
+    await until(lambda: endless.long_tries)
+    for caller in callers:
+        caller.cancel()
+    await asyncio.wait(callers)
+    endless.may_end.set()
+    assert not await asyncio.wait_for(in_threads.run(is_on_loop, Lane.LONG), 60)
+    assert endless.long_tries == 1
+
+
+async def test_closing_cancels_the_long_queries_that_wait(in_threads, lookups):
+    counting = Counting(lookups)
+    callers = [asyncio.create_task(in_threads.run(counting, Lane.LONG)) for _ in range(5)]
+    await until(lambda: counting.long_tries)
+    in_threads.close()
+    counting.may_end.set()
+    await asyncio.wait(callers)
+    assert [caller.cancelled() for caller in callers] == [False, True, True, True, True]

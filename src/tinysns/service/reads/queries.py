@@ -10,7 +10,7 @@ from tinysns.replication.interface import Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.counters import Counters
-from tinysns.service.reads.query_runner import QueryRunner
+from tinysns.service.reads.query_runner import Lane, QueryRunner
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2
 
@@ -50,6 +50,15 @@ class Queries:
     async def run(self, query: Callable[Concatenate[Lookups, P], T], *arguments: P.args, **options: P.kwargs) -> T:
         """Call a method of Lookups: `await reads.run(Lookups.newest, user, 20)`. It must not change its arguments."""
         return await self._runner.run(partial(query, self._lookups, *arguments, **options))
+
+    async def run_in(
+        self, lane: Lane, query: Callable[Concatenate[Lookups, P], T], *arguments: P.args, **options: P.kwargs
+    ) -> T:
+        """Call a query in one lane (query_runner.py). Lane.SHORT can raise LongQuery.
+
+        Use this if you hold something that short queries need, and release it before you wait for the long lane.
+        """
+        return await self._runner.run(partial(query, self._lookups, *arguments, **options), lane)
 
     async def users(self) -> bytes | None:
         """Return all users, serialised as the first part of a reply to List: they are field 1 in each interface. Return

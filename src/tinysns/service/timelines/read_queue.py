@@ -3,6 +3,8 @@
 After a failover, thousands of timelines open at once. The master finishes those that it has admitted, and drops those
 whose client has left. When the queue is full, it gives each further client its own time to return. These times are as
 far apart as the queries are, so the clients find room.
+
+Each lane of query_runner.py has its own queue here. So long queries take no room from short ones.
 """
 
 import asyncio
@@ -12,22 +14,32 @@ from contextlib import asynccontextmanager
 import grpc
 
 from tinysns.rpc.failures import CallFailed
+from tinysns.service.reads.query_runner import Lane
 from tinysns.service.timelines.budget import Budget
 
-# Further queries wait, as do those of a stream with as many unsent pages. This is twice the threads of query_runner.py:
+# Further queries wait, as do those of a stream with as many unsent pages. Each limit is twice the threads of its lane:
 # they stay busy, and other calls find a short queue there.
 MAX_RUNNING = 8
-MAX_WAITING = 2_000  # a few seconds of work; a further new timeline fails with RESOURCE_EXHAUSTED and a time to return
+MAX_LONG_RUNNING = 2
+MAX_WAITING = 2_000  # in each lane; a further new timeline fails with RESOURCE_EXHAUSTED and a time to return
 MAX_RETURN_SECONDS = 30.0  # further clients all get this time: those that never return must not delay the others
 _NEW_WEIGHT = 0.05  # of the newest query in the average
 
 
 class ReadQueue:
-    """The queue of one master."""
+    """The queues of one master."""
 
     def __init__(self, budget: Budget) -> None:
+        self.lanes = {Lane.SHORT: LaneQueue(budget, MAX_RUNNING), Lane.LONG: LaneQueue(budget, MAX_LONG_RUNNING)}
+
+
+class LaneQueue:
+    """The queue for one lane."""
+
+    def __init__(self, budget: Budget, max_running: int) -> None:
         self._budget = budget
-        self._running = asyncio.Semaphore(MAX_RUNNING)
+        self._max_running = max_running
+        self._running = asyncio.Semaphore(max_running)
         self._admitted = 0  # running and waiting
         self._query_seconds = 0.005  # a moving average, including the wait for its turn
         self._last_return_at = 0.0
@@ -39,7 +51,7 @@ class ReadQueue:
         `may_refuse`: raise CallFailed if the queue is full. Only for new timelines whose client can try again.
         """
         loop = asyncio.get_running_loop()
-        if may_refuse and self._admitted >= MAX_RUNNING + MAX_WAITING:
+        if may_refuse and self._admitted >= self._max_running + MAX_WAITING:
             raise self._refusal(loop.time())
         self._admitted += 1
         try:
@@ -53,7 +65,7 @@ class ReadQueue:
             self._admitted -= 1
 
     def _refusal(self, now: float) -> CallFailed:
-        gap_seconds = self._query_seconds / MAX_RUNNING
+        gap_seconds = self._query_seconds / self._max_running
         half_empty_at = now + gap_seconds * MAX_WAITING / 2
         self._last_return_at = min(max(self._last_return_at, half_empty_at) + gap_seconds, now + MAX_RETURN_SECONDS)
         seconds = self._last_return_at - now

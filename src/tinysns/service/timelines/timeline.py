@@ -21,8 +21,9 @@ A task reads the pages. It reads the next one only after the stream has sent the
 import asyncio
 import logging
 from collections import deque
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
 import grpc
@@ -32,6 +33,7 @@ from tinysns.rpc.failures import CallFailed
 from tinysns.service.call_limits import time_limit
 from tinysns.service.reads.admission import check_cursor, check_token
 from tinysns.service.reads.queries import Queries
+from tinysns.service.reads.query_runner import Lane, LongQuery
 from tinysns.service.timelines import framing, message_size
 from tinysns.service.timelines.hub import Activity, Hub
 from tinysns.service.timelines.news import Delivery, Ended, News, Opened
@@ -64,7 +66,7 @@ class State(Enum):
 class Sources:
     """The objects and limits that all timelines of one stream share.
 
-    `turns`: limits the pages that wait for this stream.
+    `turns`: limits the pages that wait for this stream. `long_turn`: allows one more, from a long query.
     `hold_seconds`: the limit for each step of an opening; None: there is none.
     `may_refuse`: whether the client can return later. Otherwise, a timeline waits even if many others are opening.
     """
@@ -76,6 +78,7 @@ class Sources:
     size: message_size.MessageSize
     hold_seconds: float | None
     may_refuse: bool
+    long_turn: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     @property
     def message_limit_bytes(self) -> int:
@@ -196,11 +199,21 @@ class Timeline:
         if self._subscription.admitted:
             self._seam_index = sources.hub.collect(self._subscription)
         else:  # the timeline is new, or a snapshot may have changed the token and the follows
-            async with sources.turns:
-                await self._send(await self._open())
+            await self._take_turn(self._open, Lane.SHORT)
+        lane = Lane.SHORT
         while not self._has_reached_seam:
-            async with sources.turns:
-                await self._send(self._messages(await self._read_page()))
+            lane = await self._take_turn(self._read_page, lane)
+
+    async def _take_turn(self, read: Callable[[Lane], Awaitable[Sequence[News]]], lane: Lane) -> Lane:
+        """Read news and send them. Return the lane that the query needed. A long one returns its first turn."""
+        if lane is Lane.SHORT:
+            with suppress(LongQuery):
+                async with self._sources.turns:
+                    await self._send(await read(lane))
+                return lane
+        async with self._sources.long_turn:
+            await self._send(await read(Lane.LONG))
+        return Lane.LONG
 
     async def _send(self, news: Sequence[News]) -> None:
         """Leave the news for `pull`. If they have items, count their memory and wait until the stream has sent them."""
@@ -212,10 +225,10 @@ class Timeline:
                 self._sent = asyncio.get_running_loop().create_future()
                 await self._sent
 
-    async def _open(self) -> Sequence[News]:
+    async def _open(self, lane: Lane) -> Sequence[News]:
         """Check the client's token and cursor, set the seam, and return the first page's news. Raise CallFailed."""
         request = self._request
-        opening, activity = await self._read_opening()
+        opening, activity = await self._read_opening(lane)
         check_token(request.user, opening.token, self._proof)
         self._subscription.admit(self._proof, opening.index)
         check_cursor(request.after_position, opening.index)
@@ -261,24 +274,26 @@ class Timeline:
             return framing.with_caught_up(messages, self._request, self._progress.position)
         return messages
 
-    async def _read_opening(self) -> tuple[Opening, Activity]:
+    async def _read_opening(self, lane: Lane) -> tuple[Opening, Activity]:
         """Return the opening, and what the hub received during its query."""
         sources = self._sources
         is_new = self._state is State.STARTING
         progress = None if is_new else self._progress
-        async with sources.queue.slot(may_refuse=is_new and sources.may_refuse) as max_bytes:
+        async with sources.queue.lanes[lane].slot(may_refuse=is_new and sources.may_refuse) as max_bytes:
             while True:
                 following = self._subscription.following
                 with_follows = not self._request.until_now and not following.known
                 with sources.hub.activity() as activity:
                     async with time_limit(None, sources.hold_seconds):
-                        opening = await sources.reads.run(
-                            read_opening, self._request, progress, max_bytes, with_follows
+                        opening = await sources.reads.run_in(
+                            lane, read_opening, self._request, progress, max_bytes, with_follows
                         )
                 if self._subscription.following is following:  # otherwise, a snapshot has replaced the state
                     return opening, activity
 
-    async def _read_page(self) -> TimelinePage:
+    async def _read_page(self, lane: Lane) -> Sequence[News]:
         sources = self._sources
-        async with sources.queue.slot() as max_bytes:
-            return await sources.reads.run(read_page, self._request.user, self._progress, self._page_posts, max_bytes)
+        async with sources.queue.lanes[lane].slot() as max_bytes:
+            arguments = self._request.user, self._progress, self._page_posts, max_bytes
+            page = await sources.reads.run_in(lane, read_page, *arguments)
+        return self._messages(page)
