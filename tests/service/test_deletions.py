@@ -102,6 +102,7 @@ async def test_stored_deletions_come_in_pages_even_from_one_entry(world: World, 
 
 
 @pytest.mark.parametrize("seed", range(6))
+@pytest.mark.usefixtures("stretches_in_odd_seeds")
 async def test_no_deletion_is_lost_through_overflows_snapshots_and_resumptions(
     world: World, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:

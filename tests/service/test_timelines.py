@@ -155,6 +155,7 @@ async def test_follow_and_unfollow_count_at_their_place_in_the_log(master: Membe
 
 @pytest.mark.seconds
 @pytest.mark.parametrize("seed", range(6))
+@pytest.mark.usefixtures("stretches_in_odd_seeds")
 async def test_random_reconnects_on_random_members_while_posting_and_following(tmp_path: Path, seed: int) -> None:
     """The follower sees the posts whose authors it followed at their place in the log, in order."""
     rng = random.Random(seed)

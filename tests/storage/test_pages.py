@@ -83,6 +83,30 @@ def test_pages_of_posts_agree_with_the_model_in_both_directions(machine, lookups
 
 
 @pytest.mark.parametrize("seed", range(3))
+def test_keys_agree_with_the_model_and_outlast_an_expiry(machine, lookups: Lookups, seed) -> None:
+    rng = random.Random(seed)
+    model = Model(machine, rng, 0)
+    limits = dict(zip(USERS, (1, 2, 31, 32, 33, 64, 100, 10_000), strict=True))
+    with lookups.view() as view:
+        found = {user: pages.timeline_keys(view, user, 0, limit) for user, limit in limits.items()}
+
+    def read(keys, cursor, limit):
+        with lookups.view() as view:
+            return pages.by_keys(view, keys.after(cursor), limit, pages.PAGE_CHARACTERS)
+
+    for expires in (False, True):
+        if expires:
+            machine.apply([item_entry(machine.applied_index + 1, machine.plan_expiry(60))], machine.applied_index + 1)
+        with lookups.view() as view:
+            gone_position = view.gone_position()
+        assert bool(gone_position) == expires
+        for user, (keys, more) in found.items():
+            assert more == (len(model.timelines[user]) >= limits[user])
+            kept = [post for post in model.timelines[user][: limits[user]] if post[0] > gone_position]
+            check_walk(partial(read, keys), 0, lambda post: post[0], kept, rng)
+
+
+@pytest.mark.parametrize("seed", range(3))
 def test_pages_and_counts_of_names_agree_with_the_model(machine, lookups: Lookups, seed) -> None:
     rng = random.Random(seed)
     model = Model(machine, rng, 0)

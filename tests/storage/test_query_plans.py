@@ -83,6 +83,8 @@ def _read(lookups: Lookups, position: int) -> None:
         for forwards in (True, False):
             pages.timeline(view, "bob", 0, 5, forwards=forwards)
             pages.by_author(view, "ann", 0, 5, forwards=forwards)
+        pages.by_keys(view, pages.timeline_keys(view, "bob", 0, 5)[0], 5, 1000)
+        pages.count_follows(view, "bob", 0, 5)
         for of in pages.Names:
             pages.names(view, of, "bob", "", "", 5)
             pages.count_names(view, of, "bob", "a")

@@ -34,7 +34,7 @@ class StoredDeletion(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """Posts by ascending position. If `complete`, there are no more up to `applied_index`."""
+    """Posts by ascending position. If `complete`, the query has no more up to `applied_index`."""
 
     applied_index: int
     posts: tuple[StoredPost, ...]
@@ -109,6 +109,12 @@ class Lookups:
         """
         with self._views.view() as view:
             rows, more = pages.timeline(view, user, after_position, limit, forwards=True, characters=characters)
+            return Page(view.applied_index, tuple(map(StoredPost._make, rows)), complete=not more)
+
+    def by_keys(self, keys: pages.Keys, limit: int, characters: int) -> Page:
+        """Return the first posts of `keys` that still exist, with the limits of `timeline`."""
+        with self._views.view() as view:
+            rows, more = pages.by_keys(view, keys, limit, characters)
             return Page(view.applied_index, tuple(map(StoredPost._make, rows)), complete=not more)
 
     def newest(self, user: str, limit: int) -> Page:

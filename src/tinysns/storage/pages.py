@@ -6,12 +6,18 @@ left out.
 A page of names or of one author's posts is one range of an index. A page of a timeline also needs one look-up for each
 follow that overlaps it. Follows that have ended stay in the database, but cost nothing on other pages. No page costs
 more because there are more posts, users or followers.
+
+To share those look-ups between many pages, read the *keys* of their posts at once, and then the texts page by page.
 """
 
+import re
+from bisect import bisect_right
+from collections.abc import Generator
 from contextlib import closing
+from dataclasses import dataclass
 from enum import Enum
 from sqlite3 import Cursor, sqlite_version
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 from tinysns.storage.schema import FOREVER, read_meta
 from tinysns.storage.views import ReadView
@@ -72,6 +78,14 @@ _FORWARDS, _BACKWARDS = (
     _Queries(*(query.format(order=order) for query in (_POSITIONS, _TIMELINE, _AUTHOR, reach)))
     for order, reach in (("ASC", _REACH_FORWARDS), ("DESC", _REACH_BACKWARDS))
 )
+_KEYS = f"SELECT count(*), group_concat(position || ',' || author || ';', '') FROM ({_FORWARDS.positions})"
+_KEYS_PER_STATEMENT = 32  # a fixed number, so that SQLite prepares only one statement
+_SOME_KEYS = re.compile(f"(?:[^;]*;){{1,{_KEYS_PER_STATEMENT}}}")
+_POSTS_OF_KEYS = f"""
+SELECT position, author, time_unix_ns, text FROM (VALUES {", ".join(["(?, ?)"] * _KEYS_PER_STATEMENT)}) CROSS JOIN posts
+WHERE position = CAST(column1 AS INTEGER) AND author = column2 AND +position > ?
+"""
+_COUNT_FOLLOWS = f"SELECT count(*) FROM (SELECT 1 FROM {_FOLLOWS} WHERE user = ? AND until > ? LIMIT ?)"
 _TOKEN = "SELECT coalesce(token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
 
 
@@ -86,6 +100,41 @@ class Names(Enum):
 # Each character of a name sorts between these two.
 _BELOW, _ABOVE = " ", "\x7f"
 _RANGE = "name >= :first AND name < :end"
+
+
+@dataclass(frozen=True, slots=True)
+class Keys:
+    """The positions and authors of posts, by ascending position.
+
+    They are one text, such as "65536,ann;65537,bob;". Objects would need seven times the memory.
+    """
+
+    text: str = ""
+
+    def __bool__(self) -> bool:
+        return bool(self.text)
+
+    @property
+    def last_position(self) -> int:
+        return self._position_at(len(self.text) - 1)
+
+    def within(self, size_bytes: int) -> Self:
+        """Return as many of the first keys as fit into this memory."""
+        return type(self)(self.text[: self.text.rfind(";", 0, size_bytes) + 1])
+
+    def up_to(self, position: int) -> Self:
+        return type(self)(self.text[: self._offset_after(position)])
+
+    def after(self, position: int) -> Self:
+        return type(self)(self.text[self._offset_after(position) :])
+
+    def _offset_after(self, position: int) -> int:
+        return bisect_right(range(len(self.text)), position, key=self._position_at)
+
+    def _position_at(self, offset: int) -> int:
+        """Return the position of the key that has the character at this offset."""
+        start = self.text.rfind(";", 0, offset) + 1
+        return int(self.text[start : self.text.index(",", start)])
 
 
 def token_of(view: ReadView, user: str) -> bytes | None:
@@ -105,6 +154,26 @@ def timeline(
     rows = view.database.execute(query, _parameters(view, user, cursor, limit + 1, forwards))
     page, more = _page(rows, limit, characters)
     return _in_order(page, forwards), more
+
+
+def timeline_keys(view: ReadView, user: str, cursor: int, limit: int) -> tuple[Keys, bool]:
+    """Return the keys of the posts that `timeline` finds forwards, and whether there can be more."""
+    count, text = view.database.execute(_KEYS, _parameters(view, user, cursor, limit, True)).fetchone()
+    return Keys(text or ""), count == limit
+
+
+def by_keys(view: ReadView, keys: Keys, limit: int, characters: int) -> tuple[list[PostRow], bool]:
+    """Return the first posts that have one of these keys, and whether there are more.
+
+    The keys can come from an earlier view. Posts that were deleted or have expired since then are left out.
+    """
+    page, more = _page(_rows_of(view, keys), limit, characters)
+    return _in_order(page, True), more
+
+
+def count_follows(view: ReadView, user: str, cursor: int, limit: int) -> int:
+    """Return how many follows of the user end after the cursor, or have not ended. Count up to `limit`."""
+    return int(view.database.execute(_COUNT_FOLLOWS, (user, min(cursor, FOREVER), limit)).fetchone()[0])
 
 
 def by_author(view: ReadView, author: str, cursor: int, limit: int, *, forwards: bool) -> tuple[list[PostRow], bool]:
@@ -159,6 +228,15 @@ def _parameters(view: ReadView, user: str, cursor: int, posts: int, forwards: bo
     return user, low, high, posts
 
 
+def _rows_of(view: ReadView, keys: Keys) -> Generator[PostRow, None, None]:
+    gone_position = view.gone_position()
+    for some in _SOME_KEYS.finditer(keys.text):
+        values = some[0].replace(";", ",").split(",")[:-1]
+        padding = [None] * (2 * _KEYS_PER_STATEMENT - len(values))
+        with closing(view.database.execute(_POSTS_OF_KEYS, (*values, *padding, gone_position))) as rows:
+            yield from rows
+
+
 def _in_order(rows: list[PostRow], forwards: bool) -> list[PostRow]:
     """Return the rows. Raise RuntimeError if they are not sorted, because a timeline would skip posts (G4)."""
     if rows != sorted(rows, reverse=not forwards):
@@ -166,7 +244,9 @@ def _in_order(rows: list[PostRow], forwards: bool) -> list[PostRow]:
     return rows
 
 
-def _page(rows: Cursor, limit: int, max_characters: int = PAGE_CHARACTERS) -> tuple[list[PostRow], bool]:
+def _page(
+    rows: Cursor | Generator[PostRow, None, None], limit: int, max_characters: int = PAGE_CHARACTERS
+) -> tuple[list[PostRow], bool]:
     """Return the rows that fit on a page, and whether there are more."""
     page, characters = list[PostRow](), 0
     with closing(rows):  # an unfinished query would keep the transaction open

@@ -14,8 +14,11 @@ from contextlib import asynccontextmanager
 import grpc
 
 from tinysns.rpc.failures import CallFailed
+from tinysns.service.reads.queries import Queries
 from tinysns.service.reads.query_runner import Lane
 from tinysns.service.timelines.budget import Budget
+from tinysns.service.timelines.opening import Limits, Stretch, TimelinePage, read_page
+from tinysns.service.timelines.progress import Progress
 
 # Further queries wait, as do those of a stream with as many unsent pages. Each limit is twice the threads of its lane:
 # they stay busy, and other calls find a short queue there.
@@ -23,14 +26,63 @@ MAX_RUNNING = 8
 MAX_LONG_RUNNING = 2
 MAX_WAITING = 2_000  # in each lane; a further new timeline fails with RESOURCE_EXHAUSTED and a time to return
 MAX_RETURN_SECONDS = 30.0  # further clients all get this time: those that never return must not delay the others
+# The stretches (opening.py) that timelines keep between their pages. Without room, each page looks up all follows.
+MAX_KEPT_BYTES = 8 * 1024 * 1024
+_KEPT_SHARE = 1 / (MAX_RUNNING + MAX_LONG_RUNNING)  # of the room, because each running query can add a stretch
 _NEW_WEIGHT = 0.05  # of the newest query in the average
 
 
 class ReadQueue:
-    """The queues of one master."""
+    """The queues of one master, and the memory that its timelines keep between two queries."""
 
     def __init__(self, budget: Budget) -> None:
         self.lanes = {Lane.SHORT: LaneQueue(budget, MAX_RUNNING), Lane.LONG: LaneQueue(budget, MAX_LONG_RUNNING)}
+        self._budget = budget
+        self._kept_bytes = 0
+
+    @property
+    def stretch_limit_bytes(self) -> int:
+        """The limit for a stretch from a query that has a slot."""
+        return min(int(_KEPT_SHARE * (MAX_KEPT_BYTES - self._kept_bytes)), self._budget.page_limit_bytes)
+
+    def count_kept(self, added_bytes: int) -> None:
+        """Count the memory of a stretch here and in the budget. A negative number releases it."""
+        self._kept_bytes += added_bytes
+        self._budget.held_bytes += added_bytes
+
+
+class PageReader:
+    """Reads the pages of one timeline in order, and keeps its stretch between them. End with `close`."""
+
+    def __init__(self, queue: ReadQueue, reads: Queries, user: str) -> None:
+        self._queue = queue
+        self._reads = reads
+        self._user = user
+        self._rest: Stretch | None = None
+        self._search_lane = Lane.SHORT  # after one long search, the short lane would only abandon the next ones
+
+    @property
+    def next_lane(self) -> Lane:
+        """The first lane to try for the next page."""
+        return Lane.SHORT if self._rest else self._search_lane
+
+    async def read(self, lane: Lane, progress: Progress, max_posts: int) -> TimelinePage:
+        """Return the next page. `progress` must have moved over the page before. Lane.SHORT can raise LongQuery."""
+        async with self._queue.lanes[lane].slot() as max_bytes:
+            limits = Limits(max_posts, max_bytes, self._queue.stretch_limit_bytes)
+            page = await self._reads.run_in(lane, read_page, self._user, progress, self._rest, limits)
+            if not self._rest:
+                self._search_lane = lane
+            self._keep(page.rest)
+            return page
+
+    def close(self) -> None:
+        self._keep(None)
+
+    def _keep(self, rest: Stretch | None) -> None:
+        old_bytes, new_bytes = (stretch.memory_bytes if stretch else 0 for stretch in (self._rest, rest))
+        self._queue.count_kept(new_bytes - old_bytes)
+        self._rest = rest
 
 
 class LaneQueue:

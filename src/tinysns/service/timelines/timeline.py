@@ -22,9 +22,10 @@ import asyncio
 import logging
 from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
+from functools import partial
 
 import grpc
 
@@ -37,9 +38,9 @@ from tinysns.service.reads.query_runner import Lane, LongQuery
 from tinysns.service.timelines import framing, message_size
 from tinysns.service.timelines.hub import Activity, Hub
 from tinysns.service.timelines.news import Delivery, Ended, News, Opened
-from tinysns.service.timelines.opening import FIRST_PAGE_POSTS, Opening, TimelinePage, read_opening, read_page
+from tinysns.service.timelines.opening import FIRST_PAGE_POSTS, Opening, TimelinePage, read_opening
 from tinysns.service.timelines.progress import Progress, wants_deletions
-from tinysns.service.timelines.read_queue import ReadQueue
+from tinysns.service.timelines.read_queue import PageReader, ReadQueue
 from tinysns.storage.schema import FOREVER
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
@@ -200,20 +201,19 @@ class Timeline:
             self._seam_index = sources.hub.collect(self._subscription)
         else:  # the timeline is new, or a snapshot may have changed the token and the follows
             await self._take_turn(self._open, Lane.SHORT)
-        lane = Lane.SHORT
-        while not self._has_reached_seam:
-            lane = await self._take_turn(self._read_page, lane)
+        with closing(PageReader(sources.queue, sources.reads, self._request.user)) as reader:
+            while not self._has_reached_seam:
+                await self._take_turn(partial(self._read_page, reader), reader.next_lane)
 
-    async def _take_turn(self, read: Callable[[Lane], Awaitable[Sequence[News]]], lane: Lane) -> Lane:
-        """Read news and send them. Return the lane that the query needed. A long one returns its first turn."""
+    async def _take_turn(self, read: Callable[[Lane], Awaitable[Sequence[News]]], lane: Lane) -> None:
+        """Read news and send them. A query that proves long releases its turn, and waits for the long one."""
         if lane is Lane.SHORT:
             with suppress(LongQuery):
                 async with self._sources.turns:
-                    await self._send(await read(lane))
-                return lane
+                    await self._send(await read(Lane.SHORT))
+                return
         async with self._sources.long_turn:
             await self._send(await read(Lane.LONG))
-        return Lane.LONG
 
     async def _send(self, news: Sequence[News]) -> None:
         """Leave the news for `pull`. If they have items, count their memory and wait until the stream has sent them."""
@@ -291,9 +291,5 @@ class Timeline:
                 if self._subscription.following is following:  # otherwise, a snapshot has replaced the state
                     return opening, activity
 
-    async def _read_page(self, lane: Lane) -> Sequence[News]:
-        sources = self._sources
-        async with sources.queue.lanes[lane].slot() as max_bytes:
-            arguments = self._request.user, self._progress, self._page_posts, max_bytes
-            page = await sources.reads.run_in(lane, read_page, *arguments)
-        return self._messages(page)
+    async def _read_page(self, reader: PageReader, lane: Lane) -> Sequence[News]:
+        return self._messages(await reader.read(lane, self._progress, self._page_posts))
