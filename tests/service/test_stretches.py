@@ -149,6 +149,21 @@ async def test_catching_up_costs_follows_plus_posts(
         assert costs[1] - costs[0] < 2 * 1200, f"200 steps for each further follow, and not for each page: {options}"
 
 
+async def test_long_names_shorten_a_stretch_and_leave_no_gap(world: World) -> None:
+    user = "z" * 60
+    follow_and_post(world, user, 300, 500, 300)
+    page = read_page(world.lookups, user, Progress(), None, Limits(512, 1_000_000, 25_000))
+    first = world.lookups.timeline(user, 0, 512).posts[: len(page.posts) + 1]
+    assert page.posts == first[:-1]
+    assert end_of(page.whole_index) < first[-1].position
+
+
+async def test_deletions_that_fill_a_page_leave_the_rest_of_their_stretch(world: World) -> None:
+    end = follow_and_post(world, "bob", 300, 500, 300)
+    page = read_page(world.lookups, "bob", Progress(end, (1, 0)), None, Limits(8, 2000, 1_000_000))
+    assert (len(page.deletions), len(page.rest.deletions)) == (3, 7)
+
+
 async def test_a_stretch_outlasts_a_snapshot(world: World, tmp_path: Path) -> None:
     follow_and_post(world, "bob", 300, 500, 300)
     expected = [post.position for post in world.lookups.timeline("bob", 0, 1000).posts]
