@@ -1,10 +1,11 @@
 """One budget for the memory of everything that waits for the streams of a master.
 
-| what waits                          | counted by  | if the budget is used up                                    |
-|-------------------------------------|-------------|-------------------------------------------------------------|
-| posts and deletions in the hub      | hub.py      | the longest queues are dropped; their timelines read pages  |
-| pages, from their query until sent  | timeline.py | further pages are short; a backlog keeps its length         |
-| the message that a stream is taking | feed.py     | further messages are short                                  |
+| what waits                          | counted by    | if the budget is used up                                   |
+|-------------------------------------|---------------|------------------------------------------------------------|
+| posts and deletions in the hub      | hub.py        | the longest queues are dropped; their timelines read pages |
+| pages, from their query until sent  | timeline.py   | further pages are short; a backlog keeps its length        |
+| stretches between two pages         | read_queue.py | each further page looks up all follows                     |
+| the message that a stream is taking | feed.py       | further messages are short                                 |
 
 No timeline waits for room, and each kind keeps a minimum. So clients that do not read make the others slower, but
 cannot stop them.
