@@ -77,6 +77,25 @@ async def test_waiting_posts_of_one_author_are_serialised_and_offered_once(world
         assert [[delivery.post_count for delivery in queue] for queue in queues] == [[1, 2]]
 
 
+@pytest.mark.parametrize("last", [Follow, Unfollow])
+async def test_waiting_posts_stay_apart_at_a_follow_that_an_opening_has_already_read(
+    world: World, last: type[Follow | Unfollow]
+) -> None:
+    """SQLite is ahead of the hub when the timeline opens. The first post then still waits when the second one comes."""
+    if last is Follow:
+        world.apply_and_notify(Unfollow("fan0", "ann"))
+    with world.timelines.feed(None) as others, world.timelines.feed(None) as feed:
+        await open_all(others, FANS[1:])
+        world.apply(Post("bob", ("keeps the hub busy",)), Post("ann", ("before",)), last("fan0", "ann"))
+        feed.open(0, TimelineRequest(user="fan0", deletions=True, quiet=True), b"")
+        assert (await next_message(feed)).caught_up
+        world.apply_and_notify(Post("ann", ("after",)), Post("end", ("end",)))
+        texts: list[str] = []
+        while "end" not in texts:
+            texts += [post.text for post in (await next_message(feed)).posts]
+        assert texts == (["after", "end"] if last is Follow else ["end"])
+
+
 async def test_a_delivery_of_a_live_post_is_made_once_for_all_timelines(world: World) -> None:
     with world.timelines.feed(None) as feed:
         await open_all(feed)

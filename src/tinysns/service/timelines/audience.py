@@ -68,7 +68,7 @@ class Audience:
     def of(self, author: str) -> Followings | None:
         """Return the author's audience, including past followers with spans. Return None if it is empty.
 
-        While you keep the result and it stays right, each call returns the same object.
+        While you keep the result, each call returns the same object, until a follow or a follower comes or goes.
         """
         indexed = self._by_author.get(author, ())
         not_indexed = [following for following in self._not_indexed if author in following.authors]
@@ -101,9 +101,9 @@ class Audience:
 
     def apply_follow(self, following: Following, effect: Effect) -> None:
         """Apply a follow or unfollow of this user, unless it is among those that are read from SQLite."""
+        self._in_use.clear()  # also for a change that was read: posts with one audience must lie in one span
         if not following.known or effect.entry_index <= following.index:
             return
-        self._in_use.clear()
         match effect.command.write:
             # Users cannot follow themselves, so authors never get their own posts.
             case Follow(_, author):
