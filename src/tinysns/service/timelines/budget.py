@@ -3,6 +3,7 @@
 | what waits                          | counted by    | if the budget is used up                                   |
 |-------------------------------------|---------------|------------------------------------------------------------|
 | posts and deletions in the hub      | hub.py        | the longest queues are dropped; their timelines read pages |
+| those that wait for their fan-out   | fan_out.py    | all are dropped, with the queues of their audiences        |
 | pages, from their query until sent  | timeline.py   | further pages are short; a backlog keeps its length        |
 | stretches between two pages         | read_queue.py | each further page looks up all follows                     |
 | the message that a stream is taking | feed.py       | further messages are short                                 |
