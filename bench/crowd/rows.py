@@ -33,7 +33,7 @@ ROWS = {
         "{value} times the baseline's; {µs} µs",
     ),
     "fan_out": (
-        "Share of a fan-out of 10 posts to {open_timelines} timelines in which a master answers nothing",
+        "Longest time without an answer during 10 posts to {open_timelines} timelines, as a share of that fan-out",
         "{value} of {all ms} ms of CPU time",
     ),
     "long_pages": (

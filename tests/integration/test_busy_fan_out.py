@@ -14,7 +14,7 @@ from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 pytestmark = pytest.mark.cluster
 
-TIMELINES = 25
+TIMELINES = 25  # their offers share one turn, which is the worst case
 
 
 async def fan_out_while_others_write(service: LocalCluster) -> None:
@@ -34,10 +34,9 @@ async def fan_out_while_others_write(service: LocalCluster) -> None:
             await fan.post("meanwhile")
             await asyncio.wait([reading], timeout=0.05)
         assert [post.text for message in reading.result() for post in message.posts] == ["hello"] * TIMELINES
+        assert not (await service.master_status(busy, 60)).aside  # that would last for seconds
 
 
 def test_a_master_that_is_busy_with_a_fan_out_does_not_step_aside(tmp_path: Path) -> None:
     with cluster_with([compute_at_each_offer], tmp_path) as service:
         asyncio.run(fan_out_while_others_write(service))
-    for log in tmp_path.glob("*.log"):
-        assert "updates its database late" not in log.read_text()
