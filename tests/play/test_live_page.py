@@ -5,7 +5,9 @@ To look at the page, run this with --basetemp: each experiment leaves screenshot
 
 import http.client
 import json
+import os
 import shutil
+import signal
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TypeAlias
@@ -300,6 +302,27 @@ def test_the_replay_is_right_after_three_masters_were_down_and_can_be_saved(
     page.see("#spoken", "is elected")
     assert page.texts(".host, form") == []
     look("saved")
+
+
+def test_a_master_that_cannot_start_is_not_called_killed(playground: Playground, page: Visitor, look: Look) -> None:
+    leader = page.wait_until_healthy()
+    settings = playground.folder / leader / "master.toml"
+    intact = settings.read_text()
+    settings.write_text("damaged")
+    try:
+        os.kill(int(page.see(f"{card(leader)} .master small", r"\d+")), signal.SIGKILL)
+        page.see(f"{card(leader)} .role", "cannot start")
+        page.see("#notice", f"{leader} cannot start.*sns logs")
+        page.see(ROWS, f"{leader} cannot start")
+        page.see(f"{ROWS}[data-what=killed]", f"{leader} is killed")
+        page.click(f"{ROWS}:last-child")
+        look("cannot-start")
+        assert len(page.texts(f"{ROWS}[data-what=killed]")) == len(page.texts(f"{ROWS}[data-what=cannot_start]")) == 1
+    finally:
+        settings.write_text(intact)
+    page.click(f"{card(leader)} .slave .kill")  # a new slave starts the master without a back-off
+    page.wait_until_healthy()
+    assert page.texts("#notice") == [""]
 
 
 @pytest.mark.parametrize("page", [PHONE], indirect=True)

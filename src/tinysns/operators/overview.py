@@ -25,6 +25,9 @@ class Role(StrEnum):
     PAUSED = auto()
     CUT_OFF = auto()  # it runs, but reaches no quorum, or not the leader
     KILLED = auto()
+    CRASHED = auto()
+    ENDED = auto()  # in order, or in an unknown way
+    CANNOT_START = auto()  # until an operator changes something; its slave retries
     OFF = auto()
     SILENT = auto()  # it does not answer, for an unknown reason
     UNKNOWN = auto()  # in a replay: its log has nothing of that time

@@ -1,6 +1,7 @@
 // The present: the status line, and a card for each host.
 
 const cards = new Map();
+const DOWN_ROLES = ["off", "paused", "killed", "crashed", "ended", "cannot_start"];  // the card shows an earlier answer
 
 function showStatus({cluster, traffic}) {
   const {writes, headline, detail, leader} = cluster;
@@ -38,9 +39,10 @@ function addCard(name, canChange) {
 // `role` is undefined for a host that has only a router.
 function showCard(card, host, role, canChange) {
   card.dataset.role = role ?? "";
+  card.classList.toggle("is-down", DOWN_ROLES.includes(role));
   setText(card.querySelector(".role"), ROLES[role]?.[0] ?? "");
   const {term, position, timelines} = host.report ?? {};
-  const figures = [term, position, ["off", "killed", "paused", "starting"].includes(role) ? undefined : timelines];
+  const figures = [term, position, [...DOWN_ROLES, "starting"].includes(role) ? undefined : timelines];
   card.querySelector("dl").hidden = !role;
   card.querySelectorAll("dd").forEach((cell, n) => setText(cell, figures[n] === undefined ? "–" : number(figures[n])));
   for (const [kind, pid] of Object.entries(host.pids)) {

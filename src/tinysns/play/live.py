@@ -12,7 +12,7 @@ from tinysns.client import Client
 from tinysns.client.waits import ignore_wait
 from tinysns.lessons.log_tail import Row
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
-from tinysns.operators.overview import overview
+from tinysns.operators.overview import Role, overview
 from tinysns.play.crowd import Crowd
 from tinysns.play.lesson import QUESTIONS, ShownLesson
 from tinysns.play.logs import Logs
@@ -28,6 +28,7 @@ LEADER_PID = "leader.pid"
 _PROBE_SECONDS = 0.2
 _REFRESH_SECONDS = 0.25
 _SHOWN_FAULTS = 20
+_CANNOT_START = "the master of {host} cannot start; for the reason, run `sns logs --host {host}`"
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +78,7 @@ class Live:
         self._cluster, self._tasks = cluster, tasks
         self._leader_pid = 0
         self._leader_known = asyncio.Event()
-        self._faults = deque[Fault](maxlen=_SHOWN_FAULTS)
+        self._faults = deque[tuple[Moment, str]](maxlen=_SHOWN_FAULTS)
         self._outage: Outage | None = None
         self._crowd: tuple[Crowd, asyncio.Task[None]] | None = None
         self._lesson: ShownLesson | None = None
@@ -102,14 +103,16 @@ class Live:
         users = self.users
         writes = [write for write in users.writes if write.number > after_write]
         crowd = self._crowd[0] if self._crowd else None
-        posts, faults = [*users.posts], [*self._faults]
+        posts, current = [*users.posts], self.observer.history.current
+        faults = [Fault(fault.at, current(fault).what, fault.host, kind) for fault, kind in self._faults]
         logs = self._logs.rows([post.text for post in (*posts, *users.waiting)])
         traffic = Traffic(
             posts, users.waiting, writes, users.waiting_since, faults, crowd, self._lesson, QUESTIONS, logs
         )
         found = overview(self.observer.members, len(self._cluster.voters))
         cluster = Cards(**vars(found), hosts=[*self.observer.hosts.values()])
-        return PageState(time.time(), cluster, self.failover, [*users.problems.values()], traffic)
+        failed = [_CANNOT_START.format(host=name) for name, role in found.roles.items() if role is Role.CANNOT_START]
+        return PageState(time.time(), cluster, self.failover, [*failed, *users.problems.values()], traffic)
 
     def set_crowd(self, present: bool) -> None:
         if present and self._crowd is None:
@@ -158,15 +161,16 @@ class Live:
         changed.set()
 
     def _on_fault(self, fault: Moment, kind: str) -> None:
-        self._faults.append(Fault(fault.at, fault.what, fault.host, kind))
+        self._faults.append((fault, kind))
         self._logs.drop_replaced()
         self._tasks.start("write after a fault", self.users.probe())
 
     def _update_failover(self) -> None:
-        logs, changes, shown = self.observer.logs, [*self.observer.changes], self.failover
+        logs, changes, shown = self.observer.logs, self.observer.history.moments, self.failover
         self._outage = last_outage(logs, changes, self.users.writes, shown.term if shown else 0) or self._outage
         if self._outage is None:
             return
+        self._outage = replace(self._outage, cause=self.observer.history.current(self._outage.cause))
         found = failover(self._outage, logs, changes)
         if found and found.replaces(shown):
             self.failover = found

@@ -4,7 +4,6 @@ import asyncio
 import os
 import signal
 import time
-from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -14,8 +13,9 @@ import grpc
 from tinysns.domain.events import Event
 from tinysns.local.cuts import Cut
 from tinysns.local.local_cluster import LocalCluster
-from tinysns.operators.overview import Member, Role, quorum_of
+from tinysns.operators.overview import Member, quorum_of
 from tinysns.operators.status import state_in
+from tinysns.play.history import History
 from tinysns.play.slow_motion import Moment, StepKind
 from tinysns.play.state import MASTER, NETWORK, ROUTER, SLAVE, Host, Report
 from tinysns.rpc import calls
@@ -28,7 +28,6 @@ from tinysns.wire.v1 import master_pb2
 _POLL_SECONDS = 0.05
 _RESTART_SECONDS = 0.2  # for a process that ends at once, again and again
 _ANSWER_SECONDS = 3.0  # a master on a busy machine answers late
-_KEPT_CHANGES = 200
 
 
 class Impossible(Exception):
@@ -48,8 +47,7 @@ class Observer:
         self._cluster, self._tasks, self._on_change, self._on_fault = cluster, tasks, on_change, on_fault
         self.hosts = {name: Host(name, {MASTER: 0, SLAVE: 0}, name in cluster.voters) for name in cluster.names}
         self.logs: dict[str, list[Event]] = {name: [] for name in cluster.names}
-        self.changes = deque[Moment](maxlen=_KEPT_CHANGES)
-        """The faults and returns of masters."""
+        self.history = History(self.hosts, on_fault, time.time)
         self._leader, self._term = "", 0
         self._cuts: dict[str, Cut] = {}
         self._killed: set[int] = set()  # by this class, which has reported the fault
@@ -83,7 +81,7 @@ class Observer:
         host = self._host(name)
         if not host.pids.get(kind):
             raise Impossible(f"no {kind} runs on {name}")
-        self._note_fault(host, StepKind.KILLED, kind)
+        self.history.add_fault(host, StepKind.KILLED, kind, host.pids[kind])
         self._kill(host, kind)
 
     def switch(self, name: str, on: bool) -> None:
@@ -95,7 +93,7 @@ class Observer:
             host.on = True
             self._cluster.revive_host(name)
         else:
-            self._note_fault(host, StepKind.SWITCHED_OFF)
+            self.history.add_fault(host, StepKind.SWITCHED_OFF)
             host.on = False
             for kind in reversed(host.pids):  # the master last, or its slave would start another one
                 self._kill(host, kind)
@@ -107,9 +105,9 @@ class Observer:
         if host.paused == paused:
             return
         if not paused:
-            self.changes.append(Moment(time.time(), StepKind.RESUMED, name))
+            self.history.add(Moment(time.time(), StepKind.RESUMED, name))
         elif host.on and host.pids[MASTER]:
-            self._note_fault(host, StepKind.PAUSED)
+            self.history.add_fault(host, StepKind.PAUSED)
         else:
             raise Impossible(f"no master runs on {name}")
         self._set_paused(host, paused)
@@ -156,12 +154,6 @@ class Observer:
         for kind in (MASTER, SLAVE):
             _send(host.pids[kind], signal.SIGSTOP if paused else signal.SIGCONT)
 
-    def _note_fault(self, host: Host, what: StepKind, kind: str = MASTER) -> None:
-        fault = Moment(time.time(), what, host.name, self.members)
-        if kind == MASTER:
-            self.changes.append(fault)
-        self._on_fault(fault, kind)
-
     async def _watch(self, host: Host, kind: str, find_pid: Callable[[], int], revived: str = "") -> None:
         """Watch a process and its successors. `revived`: its name for `LocalCluster.revive`, if it needs that."""
         last = 0
@@ -173,7 +165,7 @@ class Observer:
             if not host.on:  # it was being started when the host was switched off
                 self._kill(host, kind)
             elif last and kind == MASTER:
-                self.changes.append(Moment(time.time(), StepKind.STARTED, host.name))
+                self.history.add_start(host)
             last = host.pids[kind]
             self._on_change()
             try:
@@ -188,12 +180,13 @@ class Observer:
 
     def _ended(self, host: Host, kind: str) -> None:
         pid = host.pids[kind]
-        if pid not in self._killed:  # from a terminal, or by its slave
-            self._note_fault(host, StepKind.KILLED, kind)
+        if pid not in self._killed:
+            self.history.add_end(host, kind)
         host.pids[kind] = 0
         self._killed.discard(pid)
         if kind == MASTER:
             host.silent = False
+            self.history.explain_ends(host, self.logs[host.name])
             if host.paused:
                 self._set_paused(host, False)
         self._on_change()
@@ -210,10 +203,11 @@ class Observer:
                     hangs = e.code() is grpc.StatusCode.DEADLINE_EXCEEDED  # else it is starting, or has ended
                     host.silent = hangs and pid == host.pids[MASTER] and not host.paused
                 else:
-                    before, host.report, host.silent = host.report, Report.of(state_in(status, status.address)), False
+                    before, report, host.silent = host.report, Report.of(state_in(status, status.address)), False
+                    self.history.add_report(host, report)
                     has_led = before and before.pid == pid and before.leads
-                    if has_led and not host.report.leads and host in self._outnumbered():
-                        self.changes.append(Moment(time.time(), StepKind.STEPPED_DOWN, host.name))
+                    if has_led and not report.leads and host in self._outnumbered():
+                        self.history.add(Moment(time.time(), StepKind.STEPPED_DOWN, host.name))
                 self._on_change()
 
     async def _watch_network(self) -> None:
@@ -222,7 +216,7 @@ class Observer:
             self._read_cuts()
             if any(host.report and host.report.leads for host in self._outnumbered()):
                 self.refresh()  # to see when it steps down
-            for name in (member.name for member in self.members if member.absence is Role.STARTING):
+            for name in (host.name for host in self.hosts.values() if host.pids[MASTER] and not host.has_answered):
                 self._query[name].set()  # the next fault stores the cards, even if no page is open
             await asyncio.sleep(_POLL_SECONDS)
 
@@ -236,9 +230,9 @@ class Observer:
             host.cut_from = frozenset(o for o in self.hosts if any(c.stops(name, o) or c.stops(o, name) for c in cuts))
             host.is_cut_off = any(name in self._without_quorum(cut) for cut in cuts)
         now, outnumbered = time.time(), {host.name for host in self._outnumbered()}
-        self.changes += (Moment(now, StepKind.RECONNECTED, name) for name in sorted(was_outnumbered - outnumbered))
+        self.history.add(*(Moment(now, StepKind.RECONNECTED, name) for name in sorted(was_outnumbered - outnumbered)))
         faults = [Moment(now, StepKind.CUT_OFF, name, before) for name in sorted(outnumbered - was_outnumbered)]
-        self.changes += faults
+        self.history.add(*faults)
         if faults:
             self._on_fault(faults[0], NETWORK)
         self._on_change()
@@ -269,6 +263,7 @@ class Observer:
 
     def _take(self, name: str, entries: list[recent_log.Entry]) -> None:
         self.logs[name] = [event for entry in entries if (event := entry.event) is not None]
+        self.history.explain_ends(self.hosts[name], self.logs[name])
         term, leader = max(((entry.term, entry.leader) for entry in entries if entry.leader), default=(0, ""))
         if term > self._term:
             self._term, self._leader = term, leader

@@ -10,6 +10,9 @@ function sentence({what, hosts, roles}, {old_term, term, leader, steps}) {
   return {
     led: `${who} leads in term ${old_term}`,
     killed: `${verb("is", "are")} killed`,
+    crashed: verb("crashes", "crash"),
+    ended: `the ${hosts.length > 1 ? `masters of ${who} end` : `master of ${who} ends`}`,
+    cannot_start: verb("cannot start its master", "cannot start their masters"),
     switched_off: `${verb("is", "are")} switched off`,
     paused: verb("is paused, and sends no heartbeats", "are paused, and send no heartbeats"),
     cut_off: verb("is cut off, and reaches no quorum", "are cut off, and reach no quorum"),

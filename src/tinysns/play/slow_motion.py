@@ -30,6 +30,9 @@ class StepKind(StrEnum):
 
     LED = auto()  # the state before the first fault
     KILLED = auto()
+    CRASHED = auto()
+    ENDED = auto()  # in order, or in an unknown way
+    CANNOT_START = auto()
     SWITCHED_OFF = auto()
     PAUSED = auto()
     CUT_OFF = auto()  # from a quorum
@@ -48,13 +51,16 @@ class StepKind(StrEnum):
     ANSWERED = auto()  # the client has the answer to the first of them
 
 
-_ABSENCES = {
+ABSENCES = {
     StepKind.KILLED: Role.KILLED,
+    StepKind.CRASHED: Role.CRASHED,
+    StepKind.ENDED: Role.ENDED,
+    StepKind.CANNOT_START: Role.CANNOT_START,
     StepKind.SWITCHED_OFF: Role.OFF,
     StepKind.FAILED: Role.SILENT,
     StepKind.STARTED: Role.STARTING,
 }
-FAULTS = (StepKind.KILLED, StepKind.SWITCHED_OFF, StepKind.PAUSED, StepKind.CUT_OFF, StepKind.FAILED)
+FAULTS = {*ABSENCES, StepKind.PAUSED, StepKind.CUT_OFF} - {StepKind.STARTED}
 _MAY_VOTE = (None, Role.STARTING, Role.SILENT)  # a master votes before it answers a query
 
 
@@ -66,6 +72,7 @@ class Moment:
     what: StepKind
     host: str = ""
     before: Sequence[Member] = field(default=(), compare=False)  # of a fault: what the cards showed
+    pid: int = field(default=0, compare=False)  # of a start or an end
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,7 +110,11 @@ class Failover:
 
     def replaces(self, shown: "Failover | None") -> bool:
         """Steps become known one by one. Much later, they drop out of the recent logs."""
-        return shown is None or (self.term, len(self.steps)) >= (shown.term, len(shown.steps))
+        return shown is None or (self.term, self._count_moments()) >= (shown.term, shown._count_moments())
+
+    def _count_moments(self) -> int:
+        """Two steps merge when an end gets its kind, so the number of steps can fall."""
+        return sum(len(step.hosts) or 1 for step in self.steps)
 
 
 def last_outage(logs: Logs, changes: Sequence[Moment], writes: Sequence[Measured], after_term: int) -> Outage | None:
@@ -138,9 +149,10 @@ def logged_failover(logs: Logs, readers: Sequence[str] = ()) -> Failover | None:
 
 
 def failover(outage: Outage, logs: Logs, changes: Sequence[Moment]) -> Failover | None:
-    """Return the steps of this outage, and the returns of hosts until the next fault."""
+    """Return the steps of this outage, and the returns and failed starts of hosts until the next fault."""
     cause, answered_at = outage.cause, outage.answered_at or math.inf
-    end = min((change.at for change in changes if change.what in FAULTS and change.at > answered_at), default=math.inf)
+    faults = (change for change in changes if change.what in FAULTS and change.what is not StepKind.CANNOT_START)
+    end = min((fault.at for fault in faults if fault.at > answered_at), default=math.inf)
     moments = [*_logged(outage, logs), *(change for change in changes if change > cause)]
     if outage.answered_at:
         moments.append(Moment(outage.answered_at, StepKind.ANSWERED))
@@ -200,8 +212,8 @@ class _Steps:
             case StepKind.CUT_OFF | StepKind.RECONNECTED:
                 self._cut_off = self._cut_off | {name} if what is StepKind.CUT_OFF else self._cut_off - {name}
                 return not member.absence
-            case _ if what in _ABSENCES:
-                member = Member(name, member.votes, _ABSENCES[what])
+            case _ if what in ABSENCES:
+                member = Member(name, member.votes, ABSENCES[what])
             case StepKind.PAUSED:
                 member = replace(member, absence=Role.PAUSED)
             case StepKind.RESUMED if member.absence is Role.PAUSED:

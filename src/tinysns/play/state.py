@@ -32,6 +32,7 @@ class Host:
     """`pids`: of each kind of process on it; 0 while none runs. `silent`: its master did not answer the last query.
 
     `cut_from`: the hosts with which it cannot exchange data. `is_cut_off`: its side of a cut has no quorum.
+    `ending`: how its last master has ended, if one has since the host was switched on.
     """
 
     name: str
@@ -43,6 +44,17 @@ class Host:
     report: Report | None = None
     cut_from: frozenset[str] = frozenset()
     is_cut_off: bool = False
+    ending: Role | None = None
+
+    @property
+    def has_answered(self) -> bool:
+        """Whether the master that runs has answered a query."""
+        return self.report is not None and self.report.pid == self.pids[MASTER]
+
+    @property
+    def is_retrying(self) -> bool:
+        """Whether its last master could not start, and no later one has answered."""
+        return self.ending is Role.CANNOT_START and not self.has_answered
 
     @property
     def member(self) -> Member:
@@ -56,11 +68,13 @@ class Host:
             return Role.OFF
         if self.paused:
             return Role.PAUSED
+        if self.is_retrying:
+            return Role.CANNOT_START
         if self.silent:
             return Role.SILENT
         if not self.pids[MASTER]:
-            return Role.KILLED
-        return None if self.report and self.report.pid == self.pids[MASTER] else Role.STARTING
+            return self.ending or Role.STARTING
+        return None if self.has_answered else Role.STARTING
 
 
 @dataclass(frozen=True)

@@ -1,7 +1,7 @@
 // The posts, the crowd, and the chart of how long each write of the last minute has waited.
 
 const CHART = {seconds: 60, left: 42, right: 336, top: 8, bottom: 90, labelWidth: 80, labelRows: 3};
-const FAULT_WORDS = {killed: "killed", switched_off: "off", paused: "paused", cut_off: "cut"};
+const FAULT_WORDS = {killed: "killed", crashed: "crashed", ended: "ended", cannot_start: "cannot start", switched_off: "off", paused: "paused", cut_off: "cut"};
 let writes = [], shownPosts = "";
 
 function showPosts({posts, waiting}) {
