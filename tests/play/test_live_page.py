@@ -118,6 +118,8 @@ def test_without_a_quorum_no_host_leads_and_the_post_waits_until_one_returns(pag
     assert page.texts(".host[data-role=leader], #status[data-role=leader]") == []
     off = page.texts(".host[data-role=off] h2")
     assert len(off) == 2
+    first, *others = page.texts(".host:not([data-role=off]) h2")
+    assert page.texts(f"{card(first)} .network span") == [f"reaches {' '.join(others)}"]
     look("no-quorum")
     page.click("#try-quorum")
     page.see("#headline", r"^3 of 4: h\d leads$")

@@ -62,10 +62,10 @@ function showCard(card, host, role, canChange) {
 }
 
 function showNetwork(row, {name, on, cut_from, is_cut_off}, hosts) {
-  const reached = hosts.map(host => host.name).filter(other => other !== name && !cut_from.includes(other));
+  const reached = hosts.filter(other => other.on && other.name !== name && !cut_from.includes(other.name)).map(other => other.name);
   const text = row.querySelector("span"), button = row.querySelector("button");
   row.classList.toggle("is-cut", is_cut_off);
-  setText(text, on ? `reaches ${cut_from.length ? reached.join(" ") || "none" : "all"}` : "network");
+  setText(text, on ? `reaches ${reached.length === hosts.length - 1 ? "all" : reached.join(" ") || "none"}` : "network");
   setText(button, is_cut_off ? "join" : "cut");
   button.title = button.ariaLabel = is_cut_off ? `Reconnect ${name}` : `Cut ${name} off from the other hosts`;
   setAction(button, () => is_cut_off ? send("reconnect", {host: name}) : cutOff(name));
