@@ -196,6 +196,10 @@ def test_a_post_stays_uncommitted_on_a_cut_off_leader_and_is_replaced_at_its_ret
     page.wait_for("document.querySelectorAll('.host .post.uncommitted').length === 1")
     page.see("#log-story", f"{leader} has a post in entry {index}")
     look("uncommitted")
+    place = "row => [row.cells[0].textContent, row.offsetTop]"
+    first, *others = page.value(f"[...document.querySelectorAll('.host tbody')].map(log => [...log.rows].map({place}))")
+    assert others == [first] * 4
+    page.see(f"{card(leader)} .follows-gap.absent")
     page.click(f"{card(leader)} .cut")
     page.see("#log-story", f"{leader} has replaced entry {index}")
     wait_for_probes()

@@ -1,7 +1,10 @@
 """From the entries of a log to the rows of a card."""
 
+import pytest
+
+from tinysns.cli.lesson import _show_logs
 from tinysns.domain.writes import PROBE, Command, Post, Register
-from tinysns.lessons.log_tail import MAX_ROWS, LogTail
+from tinysns.lessons.log_tail import MAX_ROWS, LogTail, Row, aligned_rows
 from tinysns.master.log_summary import summarize
 from tinysns.storage.entries import LevelRise, encode_command, encode_item
 from tinysns.wire.v1 import log_pb2
@@ -28,7 +31,52 @@ def read(tail: LogTail, log: list[tuple[int, bytes]], uncommitted: int = 0) -> l
     page = [*enumerate(log, 1)][tail.after_index :][:PAGE_ENTRIES]
     entries = [summarize(index, term, index <= len(log) - uncommitted, data) for index, (term, data) in page]
     tail.add(LogPage(entries=entries, last_index=len(log)))
-    return [" ".join(f"{r.index} {r.term} {r.kind} {r.text} {r.state}".split()) for r in tail.rows(["hello"])]
+    return words(aligned_rows({"h1": tail}, ["hello"])["h1"])
+
+
+def words(rows: list[Row]) -> list[str]:
+    return [" ".join(f"{r.index} {r.term or ''} {r.kind} {r.text} {r.state}".split()) for r in rows]
+
+
+def tail_of(log: list[tuple[int, bytes]], uncommitted: int = 0) -> LogTail:
+    read(tail := LogTail(), log, uncommitted)
+    return tail
+
+
+def test_a_conflict_stays_in_one_row_of_all_logs_until_its_entry_is_replaced() -> None:
+    shared = [(2, ELECTION), *probes(2, 8)]
+    log = [*shared, (3, ELECTION), *probes(3, 5), *((3, post(number)) for number in range(1, 9))]
+    tails = {"old": tail_of([*shared, *probes(2, 2), (2, post(1))], uncommitted=3), "new": tail_of(log)}
+    old, new = aligned_rows(tails, ["hello"]).values()
+    assert words(old) == ["12 2 post hello uncommitted", *(f"{index} absent" for index in range(20, 24))]
+    assert words(new) == ["12 3 probe committed", *(f"{index} 3 post hello committed" for index in range(20, 24))]
+    assert [row.index for row in (*old, *new) if row.follows_gap] == [20, 20]
+    assert old[-1].last_index == 12
+    read(tails["old"], log)
+    old, new = aligned_rows(tails, ["hello"]).values()
+    assert (words(old)[0], words(new)[0]) == ("12 2 post hello replaced", "12 blank")
+    assert old[1:] == new[1:]
+    assert [(row.index, row.follows_gap) for row in old[:3]] == [(12, False), (12, False), (21, True)]
+
+
+def test_logs_that_were_read_a_probe_apart_look_the_same() -> None:
+    tails = {f"h{count}": tail_of([(2, ELECTION), *probes(2, count)]) for count in (8, 9)}
+    first, second, silent = aligned_rows({**tails, "h1": LogTail()}, ()).values()
+    assert words(first) == words(second) == ["1 2 election committed", "9 2 probe committed"]
+    assert words(silent) == ["1 unread", "9 unread"]
+    assert aligned_rows({"h1": LogTail()}, ()) == {"h1": []}
+
+
+def test_a_terminal_shows_a_conflict_in_one_line(capsys: pytest.CaptureFixture[str]) -> None:
+    old, new = tail_of([(2, ELECTION), (2, post(1))], 1), tail_of([(2, ELECTION), (3, ELECTION), *probes(3, 9)])
+    _show_logs(aligned_rows({"h1": new, "h2": old, "h3": new}, ["hello"]))
+    assert [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()] == [
+        "log of h1, h3 log of h2",
+        "#1 term 2 election committed term 2 election committed",
+        "#2 term 3 election committed term 2 post hello uncommitted",
+        "...",
+        "#11 term 3 probe committed no entry",
+    ]
 
 
 def test_probes_push_no_entry_out_of_sight() -> None:

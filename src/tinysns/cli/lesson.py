@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from tinysns.lessons.log_tail import Row
 
 _MAX_COLUMNS = 100
+_LOG_COLUMNS = 36  # two logs fit a terminal of 80
+_ENTRY_COLOURS = {"uncommitted": "yellow", "replaced": "red"}
 
 
 @click.command()
@@ -62,14 +64,21 @@ def _show(line: "Line") -> None:
 
 
 def _show_logs(logs: Mapping[str, Sequence["Row"]]) -> None:
-    """Print each log. Hosts with the same entries share one."""
-    hosts_by_rows: dict[tuple[Row, ...], list[str]] = {}
+    """Print the logs side by side, with a line for each row. Hosts with the same entries share a column."""
+    columns: dict[tuple[Row, ...], list[str]] = {}
     for host, entries in logs.items():
-        hosts_by_rows.setdefault(tuple(entries), []).append(host)
-    for rows, hosts in hosts_by_rows.items():
-        heading = f"log of {', '.join(hosts)}"
-        for row in rows:
-            entry = f"#{row.index:<3} term {row.term}  {f'{row.kind} {row.text}':15}{row.state}"
-            colour = {"uncommitted": "yellow", "replaced": "red"}.get(row.state)
-            click.echo(f"    {heading:19}{click.style(entry, fg=colour)}")
-            heading = ""
+        columns.setdefault(tuple(entries), []).append(host)
+    headings = "".join(f"log of {', '.join(hosts)}".ljust(_LOG_COLUMNS) for hosts in columns.values())
+    click.echo(f"    {'':5}{headings}".rstrip())
+    for rows in zip(*columns, strict=True):
+        if rows[0].follows_gap:
+            click.echo("    ...")
+        cells = (click.style(_entry(row).ljust(_LOG_COLUMNS), fg=_ENTRY_COLOURS.get(row.state)) for row in rows[:-1])
+        last = click.style(_entry(rows[-1]), fg=_ENTRY_COLOURS.get(rows[-1].state))
+        click.echo(f"    #{rows[0].index:<4}{''.join(cells)}{last}")
+
+
+def _entry(row: "Row") -> str:
+    if not row.kind:
+        return {"absent": "no entry", "unread": "not read"}.get(row.state, "")
+    return f"term {row.term}  {f'{row.kind} {row.text}':14}{row.state}"

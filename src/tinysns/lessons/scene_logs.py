@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 
 import grpc
 
-from tinysns.lessons.log_tail import MAX_KEPT_ENTRIES, EntryState, LogTail, Row
+from tinysns.lessons.log_tail import EntryState, LogTail, Row, aligned_rows
 from tinysns.local.local_cluster import until
 
 
@@ -19,12 +19,12 @@ class SceneLogs:
         """Return the rows of each host. A killed one has those of its last answer."""
         for host in self._tails:
             await self._read(host)
-        return {host: tail.rows(known_texts) for host, tail in self._tails.items()}
+        return aligned_rows(self._tails, known_texts)
 
     async def count_posts(self, host: str) -> int:
         """Return the number of posts in a log, without retries."""
         await self._read(host)
-        return sum(row.kind == "post" for row in self._tails[host].rows((), MAX_KEPT_ENTRIES))
+        return sum(row.kind == "post" for row in self._tails[host].rows(()))
 
     async def wait_for_post(self, host: str) -> None:
         await until(lambda: self.count_posts(host), f"{host} has the post in its log")
@@ -41,7 +41,7 @@ class SceneLogs:
 
     def is_committed(self, text: str) -> bool:
         """Return whether the last read has found this post committed on any host."""
-        rows = (row for tail in self._tails.values() for row in tail.rows([text], MAX_KEPT_ENTRIES))
+        rows = (row for tail in self._tails.values() for row in tail.rows([text]))
         return any(row.text == text and row.state is EntryState.COMMITTED for row in rows)
 
     async def _read(self, host: str) -> list[Row]:

@@ -16,12 +16,20 @@ function logTable(host, rows, heading) {
   return table;
 }
 
-function entryRow({index, term, state, kind, text, more_writes}) {
+function entryRow(entry, n, rows) {
+  const {index, term, state, kind, text, more_writes, follows_gap} = entry;
   const row = make("tr", "", {className: `${state} ${kind}`, title: ENTRY_KINDS[kind] ?? text});
   const content = make("td", more_writes ? `${kind} +${number(more_writes)} ` : `${kind} `), sign = make("td", "", {title: state});
-  content.append(make("bdi", text));
-  sign.append(make("span", ENTRY_SIGNS[state], {ariaHidden: "true"}), make("span", state, {className: "unseen"}));
-  row.append(make("td", index), make("td", term), content, sign);
+  if (kind) {
+    content.append(make("bdi", text));
+    sign.append(make("span", ENTRY_SIGNS[state], {ariaHidden: "true"}), make("span", state, {className: "unseen"}));
+  } else {
+    const isFirst = rows.findIndex(other => other.state === state) === n;
+    content.textContent = {absent: isFirst ? `ends at ${entry.last_index}` : "–", unread: "not read"}[state] ?? "";
+  }
+  if (follows_gap) sign.append(make("span", ", after entries that are left out", {className: "unseen"}));
+  row.classList.toggle("follows-gap", follows_gap);
+  row.append(make("td", index), make("td", kind ? term : ""), content, sign);
   return row;
 }
 

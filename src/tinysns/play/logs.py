@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Sequence
 
-from tinysns.lessons.log_tail import LogTail, Row
+from tinysns.lessons.log_tail import LogTail, Row, aligned_rows
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.runtime.tasks import Tasks
 
@@ -27,7 +27,7 @@ class Logs:
             tail.drop_replaced()
 
     def rows(self, known_texts: Sequence[str]) -> dict[str, list[Row]]:
-        return {name: tail.rows(known_texts) for name, tail in self._tails.items()}
+        return aligned_rows(self._tails, known_texts)
 
     async def _read(self, name: str) -> None:
         async with self._cluster.to_master(self._cluster.masters[name]) as channel:
