@@ -14,7 +14,7 @@ import grpc
 from chaos.hosts.inventory import Inventory
 from chaos.records.kinds import ProcessIdentity, Target
 from chaos.waiting import NotYet, complete
-from tinysns.operators.health import problems_of
+from tinysns.operators.health import findings_of
 from tinysns.operators.status import (
     ClusterStatus,
     Digest,
@@ -39,8 +39,8 @@ class ClusterView(ClusterStatus):
 
     @property
     def serving_leader(self) -> MasterState | None:
-        """The leader with the newest term, if it serves."""
-        return max((m for m in self.masters if m.leads and m.serving), key=lambda m: m.term, default=None)
+        """The leader, if it serves."""
+        return leader if (leader := self.leader) is not None and leader.serving else None
 
     @property
     def term(self) -> int:
@@ -54,7 +54,7 @@ class ClusterView(ClusterStatus):
 
     def obstacles(self) -> str:
         """Return "", or the problems that keep a chaos run from continuing."""
-        return "; ".join(p.sentence for p in problems_of(self) if not (p.spares_quorum and p.host in self.aside))
+        return "; ".join(f.sentence for f in findings_of(self) if not (f.spares_quorum and f.host in self.aside))
 
     def ready(self) -> "ClusterView":
         """Return this status. Raises NotYet if it has obstacles."""

@@ -61,6 +61,9 @@ def full(message: Message) -> Message:
     """Sets each field: texts to the field's name, numbers to its own number, roles to `leader`."""
     for field in message.DESCRIPTOR.fields:
         held = getattr(message, field.name)
+        if field.message_type and field.message_type.GetOptions().map_entry:
+            held["name"] = field.name
+            continue
         if field.message_type:
             full(held.add() if hasattr(held, "add") else held)
             continue
@@ -81,15 +84,17 @@ ROUTER = {
     "started_unix_ns": 2,
     "masters": [{"address": "address", "name": "name", "connected": True, "slave": "slave", "applied_index": 11}],
     "routers": ["routers"],
+    "slaves": {"name": "slaves"},
 }
+CAUSE = {"code": "code", "sentence": "sentence", "fields": {"name": "fields"}}
 EXPECTED = {
     "leader": "name",
     "term": 12,
     "problems": [
         "only 0 of 1 voters have reported to the routers",
-        "the master name is not a member; the master name refuses posts: problem; "
-        "the master name cannot report to a router: router_problems; "
-        "the slave name reports that its master is state: master_problem",
+        "the master name is not a member; the master name refuses posts: sentence; "
+        "the master name cannot report to a router: sentence; "
+        "the slave name reports that its master is state: sentence",
     ],
     "routers": [ROUTER, {**ROUTER, "address": "routers"}],
     "masters": [
@@ -131,6 +136,8 @@ EXPECTED = {
             "level": 50,
             "release_level": 51,
             "aside": True,
+            "cause": CAUSE,
+            "router_causes": [CAUSE],
             "trouble": "problem",
             "fsync": True,
         }
@@ -151,10 +158,13 @@ EXPECTED = {
             "started_unix_ns": 10,
             "release": "release",
             "master_problem": "master_problem",
+            "master_cause": CAUSE,
+            "backup_router_cause": CAUSE,
             "master_trouble": "master_problem",
         }
     ],
     "backup_routers": [],
+    "unreported_slaves": [],
 }
 EXPECTED |= {"troubles": EXPECTED["problems"], "deputies": []}
 
@@ -175,4 +185,5 @@ def test_json_fields_keep_their_names_and_places(sns: Sns, monkeypatch: pytest.M
     steps = json.loads(result.stdout)["next_steps"]
     assert len(steps) == len(EXPECTED["problems"])
     roles = {"next_steps": steps, "voters_healthy": False, "spare_voters": -1, "readers": ["name"]}
-    assert result.stdout == json.dumps(EXPECTED | roles) + "\n"
+    codes = {"problem_codes": ["voters_unknown", "members_differ"]}
+    assert result.stdout == json.dumps(EXPECTED | roles | codes) + "\n"

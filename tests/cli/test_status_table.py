@@ -7,6 +7,8 @@ import re
 import pytest
 
 from tinysns.cli import status_table
+from tinysns.domain.advice import Place
+from tinysns.domain.problems import Code, Problem
 from tinysns.operators.status import ClusterStatus, KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 
 HOSTS = ("h1", "h2", "h3")
@@ -50,7 +52,7 @@ def without(name: str) -> ClusterStatus:
 
 
 def slave_lines(status: ClusterStatus, capsys: pytest.CaptureFixture[str]) -> list[str]:
-    status_table.show(status, as_json=False)
+    status_table.show(status, Place.DEPLOYED, as_json=False)
     rows = [line.split() for line in capsys.readouterr().out.splitlines()]
     return [" ".join(row[3:-1]) for row in rows if row[1] == "slave"]
 
@@ -88,7 +90,10 @@ def test_a_router_that_has_lost_sight_of_a_master_is_named() -> None:
         ({"voters": (1, 2), "learners": (3,)}, "the master h3 has no vote yet"),
         ({"voters": (1, 2)}, "the master h3 is not a member"),
         ({"voters": (1, 2, 3), "reader": True}, "the master h1 votes, but its settings make it a reader"),
-        ({"router_problems": ("no handshake",)}, "the master h1 cannot report to a router: no handshake"),
+        (
+            {"router_causes": (Problem(Code.ROUTER_REFUSES, "no handshake"),)},
+            "the master h1 cannot report to a router: no handshake",
+        ),
         ({"leader": 1, "term": 4}, "the masters do not agree on the leader"),
         ({"pid": 7}, "the slave h1 watches pid 0, but its master has pid 7"),
     ],
@@ -102,22 +107,23 @@ def test_a_master_that_does_not_fit_the_others_is_one_problem(change: dict[str, 
 def test_causes_come_before_their_consequences() -> None:
     """h2 is off, the master of h3 cannot start, and so h1 has no quorum."""
     status, dead = without("h2"), "nothing listens there"
-    alone, router = "h1 has no contact with a leader", router_without("h2", "h3")
+    alone, router = Problem(Code.NO_LEADER, "h1 has no contact with a leader"), router_without("h2", "h3")
     status = dataclasses.replace(status, routers=(router,), backup_routers=status.backup_routers[:1])
     masters = (
-        dataclasses.replace(status.masters[0], role="follower", serving=False, leader=0, problem=alone),
+        dataclasses.replace(status.masters[0], role="follower", serving=False, leader=0, cause=alone),
         *(MasterState(m.address, dead, m.name) for m in status.masters[1:]),
     )
     slaves = (
         status.slaves[0],
         SlaveState(status.slaves[1].address, dead, "h2"),
-        dataclasses.replace(status.slaves[2], state="backing-off", master_problem="the port is taken"),
+        dataclasses.replace(
+            status.slaves[2], state="backing-off", master_cause=Problem(Code.PORT_TAKEN, "the port is taken")
+        ),
     )
     assert dataclasses.replace(status, masters=masters, slaves=slaves).problems() == (
         "no master leads, so writes wait: 1 of 3 hosts can be reached, and a quorum is 2",
         f"h2 does not answer: {dead}",
-        f"the master h3 does not answer: {dead}; "
-        "the slave h3 reports that its master is backing-off: the port is taken",
+        "the master h3 cannot start: the port is taken",
     )
 
 
@@ -134,13 +140,13 @@ def with_readers(*down: str) -> ClusterStatus:
 
 
 def as_json(status: ClusterStatus, capsys: pytest.CaptureFixture[str]) -> dict[str, object]:
-    status_table.show(status, as_json=True)
+    status_table.show(status, Place.DEPLOYED, as_json=True)
     return json.loads(capsys.readouterr().out)
 
 
 def test_one_voter_with_readers_is_healthy_and_survives_no_failure(capsys: pytest.CaptureFixture[str]) -> None:
     assert with_readers().problems() == ()
-    status_table.show(with_readers(), as_json=False)
+    status_table.show(with_readers(), Place.DEPLOYED, as_json=False)
     *rows, summary = capsys.readouterr().out.splitlines()
     assert [row.split()[4] for row in rows if " master " in row] == ["leader", "reader", "reader"]
     assert summary == "1 of 1: h1 leads. A write needs 1 of 1 voter, so none may fail."
@@ -173,4 +179,4 @@ def test_a_voter_that_is_aside_is_one_problem_and_counts_for_the_quorum(capsys, 
 def test_readers_do_not_count_for_the_quorum(capsys: pytest.CaptureFixture[str]) -> None:
     found = as_json(with_readers("h1"), capsys)
     assert (found["voters_healthy"], found["spare_voters"]) == (False, -1)
-    assert "bring back h1." in status_table.problem_lines(with_readers("h1", "h3"))
+    assert "bring back h1." in status_table.problem_lines(with_readers("h1", "h3"), Place.DEPLOYED)

@@ -17,17 +17,20 @@ from tinysns.cli import client_config
 from tinysns.cli.causes import of_data_folder
 from tinysns.cli.units import Unit, read_unit
 from tinysns.cli.why import Known, crashes_in_journal, disk, lines
+from tinysns.domain.advice import Place
 from tinysns.domain.events import Elected, Ended
-from tinysns.local.cuts import Cuts
+from tinysns.domain.problems import Code, Problem
 from tinysns.local.local_settings import LocalHost, settings_files, to_toml
-from tinysns.operators.advice import PLAYGROUND
 from tinysns.operators.status import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
+from tinysns.runtime.errors import CannotStart
+from tinysns.runtime.failed_starts import Reason
 from tinysns.runtime.recent_log import Entry
 
 NOW = 1_000_000.0
 ELECTED = Elected(leader="h3", term=7, at=NOW - 60, lost="h1", lost_term=6, why="its link ended", lost_ms=5.0)
 ENDED = Ended(kind="master", pid=40, signal="SIGKILL", next_start_seconds=0.05)
-NO_CONTACT = "h2 has no contact with a leader"
+NO_CONTACT = Problem(Code.NO_LEADER, "h2 has no contact with a leader")
+TAKEN = Problem(Code.PORT_TAKEN, "the port is taken")
 SILENT_MASTER = MasterState("b:1", "nothing listens there")
 
 
@@ -93,16 +96,16 @@ def test_why_answers_while_all_processes_are_dead() -> None:
     assert "applied unknown; other masters unknown" in found["log"]
 
 
-@pytest.mark.parametrize("tries_again", [False, True])
-def test_the_cause_of_a_failed_start_is_shown_once(tries_again: bool) -> None:
-    why = "cannot access /data/log: Permission denied; run `chown -R tinysns: /data/log`"
-    ended = str(Ended(kind="master", pid=41, status=2, next_start_seconds=30.0, why=why))
-    slave = replace(known().slave, state="backing-off", master_problem="starting" if tries_again else why)
+@pytest.mark.parametrize("is_older_slave_that_tries_again", [False, True])
+def test_the_cause_of_a_failed_start_is_shown_once(is_older_slave_that_tries_again: bool) -> None:
+    problem = Problem(Code.PERMISSION_DENIED, "cannot access /data/log", {"user": "tinysns", "folder": "/data/log"})
+    ended = str(Ended(kind="master", pid=41, status=2, next_start_seconds=30.0, why=str(CannotStart(problem))))
+    cause = Problem(Code.STARTING, "starting") if is_older_slave_that_tries_again else problem
+    slave = replace(known().slave, state="backing-off", master_cause=cause)
     log = (Entry(NOW - 18, "slave", 20, "WARNING", ended),)
     found = list(lines(known(slave=slave, master=SILENT_MASTER, log=log)))
-    problem, remedy = why.split("; ")
-    assert [name for name, sentence in found if problem in sentence] == ["cause"]
-    assert [name for name, sentence in found if remedy in sentence] == ["next"]
+    assert [name for name, sentence in found if problem.sentence in sentence] == ["cause"]
+    assert [name for name, sentence in found if "chown -R tinysns: /data/log" in sentence] == ["next"]
     assert "`sudo systemctl restart tinysns-slave`" in dict(found)["next"]
 
 
@@ -120,9 +123,17 @@ def test_a_crash_is_shown_with_the_last_error_of_that_master() -> None:
 @pytest.mark.parametrize(
     ("unit", "cause", "command"),
     [
-        (Unit("slave", is_stopped=True, failure="an old reason"), "is stopped", "`sudo systemctl start tinysns-slave`"),
+        (
+            Unit("slave", is_stopped=True, failure=Reason("an old reason")),
+            "is stopped",
+            "`sudo systemctl start tinysns-slave`",
+        ),
         (Unit("slave", is_stopped=True, is_masked=True), "is stopped", "systemctl unmask tinysns-slave"),
-        (Unit("slave", failure="the port is taken"), "the port is taken", "systemctl restart tinysns-slave"),
+        (
+            Unit("slave", failure=Reason("", TAKEN)),
+            "the port is taken",
+            "systemctl restart tinysns-slave",
+        ),
         (Unit("slave"), "nothing listens there", "journalctl -u tinysns-slave"),
     ],
 )
@@ -141,7 +152,7 @@ def test_a_healthy_host_has_no_cause_and_says_what_to_do_if_status_names_it() ->
 
 
 def test_a_failure_without_a_remedy_gets_a_command_as_next_step() -> None:
-    slave = replace(known().slave, state="backing-off", master_problem="the log is in use")
+    slave = replace(known().slave, state="backing-off", master_cause=CannotStart("the log is in use").problem)
     found = said(known(slave=slave, master=SILENT_MASTER))
     assert found["cause"].endswith("the log is in use")
     assert found["next"].startswith("see `sudo journalctl -u tinysns-slave")
@@ -160,9 +171,10 @@ def test_an_empty_file_is_a_cause_with_a_next_step(
     assert result.exit_code == 1, result.output
     found = dict(json.loads(result.stdout))
     assert str(tmp_path / file) in found["cause"]
-    assert "deploy.yml" in found["next"]
-    Cuts(tmp_path).folder.mkdir()
-    assert "`sns play`" in dict(json.loads(sns("why", "--json").stdout))["next"]
+    assert "`sns play`" in found["next"]
+    settings = tmp_path / "h1/client.toml"
+    settings.write_text(settings.read_text().replace('"playground"', '"deployed"'))
+    assert "deploy.yml" in dict(json.loads(sns("why", "--json").stdout))["next"]
 
 
 @pytest.mark.parametrize(("limit", "causes"), [("16", 2), ("4915", 1), ("infinity", 1)])
@@ -216,7 +228,7 @@ def test_the_reason_of_an_election_is_only_what_the_log_shows(log: tuple[Entry, 
     ],
 )
 def test_a_host_counts_as_removed_only_if_the_log_of_its_cluster_shows_it(change: dict[str, Any], step: str) -> None:
-    alone = MasterState("b:1", name="h2", node=2, problem=NO_CONTACT, voters=(1, 2, 3), next_node=4)
+    alone = MasterState("b:1", name="h2", node=2, cause=NO_CONTACT, voters=(1, 2, 3), next_node=4)
     other = replace(MasterState("a:1", name="h1", node=1, voters=(1, 3, 4), next_node=5), **change)
     (found,) = (sentence for name, sentence in lines(known(master=alone, other_masters=[other])) if name == "next")
     assert step in found
@@ -229,16 +241,16 @@ def test_a_missing_data_folder_is_reported_without_failing(tmp_path: Path, monke
     assert disk(tmp_path).endswith(f" GiB free for {tmp_path}")
     assert disk(tmp_path / "gone") == f"cannot access {tmp_path}/gone: No such file or directory"
     assert not list(of_data_folder(tmp_path))
-    assert ["sudo mount -a" in cause.next_step for cause in of_data_folder(tmp_path / "gone")] == [True]
+    assert [cause.code for cause in of_data_folder(tmp_path / "gone")] == [Code.DATA_FOLDER_MISSING]
 
 
 def test_a_host_that_is_cut_off_does_not_claim_to_know_the_leader() -> None:
-    alone = MasterState("b:1", name="h2", problem=NO_CONTACT)
+    alone = MasterState("b:1", name="h2", cause=NO_CONTACT)
     others = [MasterState("a:1", "no answer in time", "h1"), MasterState("c:1", "no answer in time", "h3")]
     found = said(known(master=alone, other_masters=others))
     assert found["leads"].startswith("unknown; the last one in contact with this host was h3 since ")
     assert found["cause"].startswith("the leader is unknown")
-    assert found["cause"].endswith(NO_CONTACT)
+    assert found["cause"].endswith(NO_CONTACT.sentence)
     assert "start h1, h3, or repair the network and the firewall" in found["next"]
 
 
@@ -268,8 +280,8 @@ def test_after_a_reboot_the_last_crashes_come_from_the_journal(tmp_path: Path, m
 
 def test_refused_posts_are_shown_without_contradicting_the_warning() -> None:
     host, why = known(), "the disks are nearly full"
-    slave, master = replace(host.slave, master_problem=why), replace(host.master, problem=why)
-    found = said(known(slave=slave, master=master, log=(Entry(NOW - 5, "master", 41, "WARNING", why),)))
+    master = replace(host.master, problem=why, cause=Problem(Code.QUORUM_LACKS_SPACE, why))
+    found = said(known(master=master, log=(Entry(NOW - 5, "master", 41, "WARNING", why),)))
     assert found["cause"].endswith(f"refuses posts: {why}")
     assert found["matters"].startswith("no other warnings")
 
@@ -312,7 +324,7 @@ def test_the_evidence_needs_no_compiled_library(tmp_path: Path) -> None:
     command = (sys.executable, "-m", "tinysns.cli", "why", "--json")
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, check=False)
     assert done.returncode == 3, done.stderr
-    assert [key for key, _ in json.loads(done.stdout)] == ["cause", "next", "unit", "journal"]
+    assert [key for key, _ in json.loads(done.stdout)] == ["cause", "next", "unit", "journal", "code"]
 
 
 @pytest.mark.parametrize("log", [known().log, ()], ids=["later", "first"])
@@ -324,12 +336,13 @@ def test_a_leader_is_shown_before_its_election_is_logged(log: tuple[Entry, ...])
 
 
 def test_a_playground_needs_no_playbook_for_damaged_data_or_a_removal() -> None:
-    why = "the data cannot be used; to rebuild this master, run ansible-playbook playbooks/replace.yml"
-    slave = replace(known().slave, state="backing-off", master_problem=why)
-    damaged = known(master=SILENT_MASTER, slave=slave, log=(Entry(NOW, "master", 41, "ERROR", f"exit: {why}"),))
+    problem = Problem(Code.DATA_DAMAGED, "the data cannot be used")
+    slave = replace(known().slave, state="backing-off", master_cause=problem)
+    log = (Entry(NOW, "master", 41, "ERROR", f"exit: {CannotStart(problem)}"),)
+    damaged = known(master=SILENT_MASTER, slave=slave, log=log)
     removed = known(master=MasterState("b:1", name="h2", node=2, voters=(1, 3), next_node=4))
     for host in (damaged, removed):
         assert "playbook" in said(host)["next"]
-        found = said(replace(host, place=PLAYGROUND))
+        found = said(replace(host, place=Place.PLAYGROUND))
         assert "playbook" not in str(found)
         assert "`sns play`" in found["next"]

@@ -11,8 +11,8 @@ import pytest
 from tests.integration.crashes import UNDISTURBED
 from tests.integration.forgiving_slave import FORGIVING
 from tests.integration.patient_master import PATIENT_MASTER
+from tinysns.domain.advice import Place
 from tinysns.local.local_cluster import LocalCluster
-from tinysns.operators.advice import DEPLOYED
 
 CLUSTER = {
     # A hung master is killed soon, but not one that a busy machine keeps waiting for a moment.
@@ -61,5 +61,5 @@ def tag() -> str:
 @pytest.fixture
 def as_deployed(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let status and diagnosis in this process give the advice for a deployment, although the cluster is local."""
-    for module in ("operators.status", "cli.why"):
-        monkeypatch.setattr(f"tinysns.{module}.advice_for", lambda _: DEPLOYED)
+    for module in ("cli.status_table", "cli.why"):
+        monkeypatch.setattr(f"tinysns.{module}.place_in", lambda *_: Place.DEPLOYED)

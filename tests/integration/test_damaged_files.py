@@ -10,6 +10,8 @@ import grpc
 import pytest
 
 from tinysns.cli import why
+from tinysns.cli.status_table import problem_lines
+from tinysns.domain.advice import Place
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators import status
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc, sns_pb2, sns_pb2_grpc
@@ -24,8 +26,7 @@ async def until_explained(service: LocalCluster, host: str, cause: str) -> None:
     command = f"run ansible-playbook playbooks/replace.yml -e replace_host={host} -e replace_discard=yes"
 
     async def explained() -> bool:
-        """Not while the next try is under way."""
-        problems = (await status.cluster_status(service.routers)).problems()
+        problems = problem_lines(await status.cluster_status(service.routers), Place.DEPLOYED).splitlines()
         known = await asyncio.to_thread(why.look, service.folder / host)
         told = [name for name, sentence in why.lines(known) if command in sentence.partition("dmesg")[2]]
         return told == ["next"] and any(cause in s and command in s for s in problems)

@@ -15,6 +15,7 @@ from tests.integration import conftest
 from tests.integration.traffic import Traffic
 from tinysns.cli import status_table, why
 from tinysns.client import Definite, Unreachable
+from tinysns.domain.advice import Place
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.local.local_settings import Table, to_toml
 from tinysns.operators import members, status
@@ -77,7 +78,7 @@ async def test_a_host_that_was_off_during_its_removal_is_told_how_to_clean_it(
     async def is_told() -> bool:
         with contextlib.suppress(Unreachable):
             found = await status.cluster_status(service.client_routers, service.ca)
-            problems[:] = status_table.problem_lines(found).splitlines()[1:]
+            problems[:] = status_table.problem_lines(found, Place.DEPLOYED).splitlines()[1:]
         lines = await asyncio.to_thread(why.explain, service.folder / "h3")
         diagnosis[:] = [sentence for key, sentence in lines if key in ("cause", "next")]
         return (

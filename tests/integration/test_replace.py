@@ -13,7 +13,9 @@ from pathlib import Path
 import pytest
 
 from tests.integration.traffic import Traffic
+from tinysns.cli.status_table import problem_lines
 from tinysns.client import Definite
+from tinysns.domain.advice import Place
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators import members, status
 
@@ -118,7 +120,8 @@ async def test_an_older_copy_of_the_data_does_not_vote_and_names_the_remedy(
             return "older copy" in (await status.slave_state(service.slaves[host])).master_problem
 
         await until(explained, "it is told, and says so")
-        said = next(line for line in (await status.cluster_status(service.routers)).problems() if "older copy" in line)
+        lines = problem_lines(await status.cluster_status(service.routers), Place.DEPLOYED).splitlines()
+        said = next(line for line in lines if "older copy" in line)
         assert f"run ansible-playbook playbooks/replace.yml -e replace_host={host} -e replace_discard=yes" in said
         await traffic.goes_on()
         await replace(service, host, before.node, new)

@@ -8,6 +8,7 @@ import pytest
 
 from tests import certificates
 from tests.waiting import until
+from tinysns.domain.advice import with_remedy
 from tinysns.local.ports import free_ports
 from tinysns.master import reporting
 from tinysns.master.reporting import RouterLinks
@@ -48,8 +49,8 @@ async def test_a_tls_handshake_that_keeps_failing_is_reported_once(
     await tasks.stop()
     await server.stop(None)
     (problem,) = links.problems
-    assert f"TLS handshake with the router {address} failed ({why})" in problem
-    assert caplog.messages == [problem]
+    assert f"TLS handshake with the router {address} failed ({why})" in problem.sentence
+    assert caplog.messages == [with_remedy(problem)]
 
 
 async def test_a_router_that_is_away_is_no_problem_of_certificates() -> None:

@@ -7,8 +7,10 @@ from dataclasses import dataclass, replace
 
 import pytest
 
+from tinysns.domain.advice import Place, next_step
+from tinysns.domain.problems import Code, Problem
 from tinysns.operators.evidence import overview_of
-from tinysns.operators.health import problems_of
+from tinysns.operators.health import findings_of
 from tinysns.operators.overview import Member, Role, Writes, overview
 from tinysns.operators.states import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 from tinysns.operators.status import ClusterStatus, state_in
@@ -62,7 +64,8 @@ class World:
         voters, learners = tuple(self.hosts[: self.voters]), tuple(self.hosts[self.voters :])
         master = replace(master, node=n, reader=n in learners, listed=listed, voters=voters, learners=learners)
         if n not in self.working:
-            return replace(master, term=1, problem=f"h{n} has no contact with a leader")
+            cause = Problem(Code.NO_LEADER, f"h{n} has no contact with a leader")
+            return replace(master, term=1, problem=cause.sentence, cause=cause)
         leader = min(self.working)
         return replace(master, term=2, serving=True, leader=leader, role="leader" if n == leader else "follower")
 
@@ -88,7 +91,7 @@ def random_world(seed: int) -> World:
 def test_no_statement_is_false_and_no_host_has_two_lines() -> None:
     for world in map(random_world, range(1000)):
         status, working = world.status(), world.working
-        found, problems = overview_of(status), [*problems_of(status)]
+        found, problems = overview_of(status), [*findings_of(status)]
         seen = {n for n in working if not world.silence(n)}
         assert found.leader == (f"h{min(working)}" if seen else ""), world
         serving = {name for name, role in found.roles.items() if role in (Role.LEADER, Role.STANDBY, Role.READER)}
@@ -107,7 +110,9 @@ def test_no_statement_is_false_and_no_host_has_two_lines() -> None:
         assert not found.leader or {*named} == affected, world
         assert all(p.spares_quorum for p in problems) is (seen >= {*world.hosts[: world.voters]}), world
         unfit = "playbook|firewall|sns why|127.0.0.1" if world.is_playground else "playground"
-        assert not any(re.search(unfit, problem.next_step) for problem in problems), world
+        place = Place.PLAYGROUND if world.is_playground else Place.DEPLOYED
+        assert not any(re.search(unfit, next_step(p.problem, place)) for p in problems), world
+        assert (status.leader.name if status.leader else "") == (found.leader if found.leader in serving else ""), world
 
 
 @pytest.mark.parametrize(
@@ -179,18 +184,19 @@ def test_one_standby_does_not_depose_the_leader(change: dict, role: Role, spare:
 @pytest.mark.parametrize("is_playground", [False, True])
 def test_only_a_deployment_gets_playbooks_for_damaged_data_or_a_removal(is_playground: bool) -> None:
     status = World(off=[4], is_playground=is_playground).status()
-    slave = replace(status.slaves[3], unreachable="", master_problem="it is damaged; run ansible-playbook deploy.yml")
+    slave = replace(status.slaves[3], unreachable="", master_cause=Problem(Code.DATA_DAMAGED, "it is damaged"))
     listed = tuple(ListedMaster(f"h{n}", n) for n in (1, 2, 4))
     masters = tuple(replace(m, voters=(1, 2, 4), next_node=5, listed=listed) for m in status.masters)
-    found = [*problems_of(replace(status, masters=masters, slaves=(*status.slaves[:3], slave)))]
-    for cause in ("was removed", "is unhealthy: it is damaged"):
-        [problem] = (problem for problem in found if cause in problem.sentence)
-        assert ("playbook" in str(problem), "`sns play`" in str(problem)) == (not is_playground, is_playground)
+    found = [*findings_of(replace(status, masters=masters, slaves=(*status.slaves[:3], slave)))]
+    for cause in ("was removed", "cannot start: it is damaged"):
+        [problem] = (finding.problem for finding in found if cause in finding.sentence)
+        said = f"{problem.sentence} {next_step(problem, Place.PLAYGROUND if is_playground else Place.DEPLOYED)}"
+        assert ("playbook" in said, "`sns play`" in said) == (not is_playground, is_playground)
 
 
 def test_the_start_of_a_master_is_reported_once() -> None:
     status = World(off=[4]).status()
-    slave = replace(status.slaves[3], unreachable="", state="starting", master_problem="starting")
+    slave = replace(status.slaves[3], unreachable="", state="starting", master_cause=Problem(Code.STARTING, "starting"))
     [problem] = replace(status, slaves=(*status.slaves[:3], slave)).problems()
     assert problem.count("starting") == 1
 

@@ -19,6 +19,7 @@ import pytest
 
 from tests.play.running import Playground, watch
 from tinysns.cli import status_table, why
+from tinysns.domain.advice import Place
 from tinysns.operators.evidence import overview_of
 from tinysns.operators.status import cluster_status
 from tinysns.runtime import discovery
@@ -187,7 +188,7 @@ class Displays:
         faults = self._faults
         status = asyncio.run(cluster_status(*discovery.endpoints(self._folder / "h1/client.toml", "")))
         self._check_overview(vars(overview_of(status)))
-        lines, text = [*status.problems()], status_table.problem_lines(status)
+        lines, text = [*status.problems()], status_table.problem_lines(status, Place.PLAYGROUND)
         assert not UNFIT.search(text), text
         if not faults.working:
             assert lines.pop(0).startswith(("no master leads", "the leader is unknown")), text

@@ -9,7 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from tinysns.domain.problems import Code, Problem
 from tinysns.runtime import failed_starts
+from tinysns.runtime.errors import CannotStart
+
+TAKEN = CannotStart(Problem(Code.PORT_TAKEN, "the port is taken", {"port": "1"}))
 
 
 @pytest.mark.parametrize("kind", ["router", "slave"])
@@ -27,18 +31,27 @@ def test_a_unit_skips_its_pause_only_a_few_times_after_it_has_served(
 
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
     for _ in range(2):
-        assert failed_starts.cannot_start(kind, "the port is taken") == 2
-        assert (failed_starts.reason(tmp_path, kind), skipped_pauses()) == ("the port is taken", 0)
+        assert failed_starts.cannot_start(kind, TAKEN) == 2
+        assert (failed_starts.reason(tmp_path, kind), skipped_pauses()) == ((str(TAKEN), TAKEN.problem), 0)
         failed_starts.started(kind)
-        assert (failed_starts.reason(tmp_path, kind), skipped_pauses()) == ("", failed_starts.QUICK_RESTARTS)
+        assert (failed_starts.reason(tmp_path, kind), skipped_pauses()) == (("", None), failed_starts.QUICK_RESTARTS)
+
+
+def test_a_reason_that_the_unit_writes_has_no_data_of_an_earlier_failure(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
+    failed_starts.cannot_start("slave", TAKEN)
+    (tmp_path / "slave.failure").write_text("sns: cannot execute Python\n")
+    assert failed_starts.reason(tmp_path, "slave") == ("cannot execute Python", None)
 
 
 def test_without_a_service_manager_the_reason_is_only_printed(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.delenv("RUNTIME_DIRECTORY", raising=False)
-    assert failed_starts.cannot_start("router", "the port is taken") == 2
-    assert capsys.readouterr().err == "router: the port is taken\n"
+    assert failed_starts.cannot_start("router", TAKEN) == 2
+    assert capsys.readouterr().err == f"router: {TAKEN}\n"
 
 
 def test_python_is_not_blamed_for_a_library_that_the_system_refuses(
@@ -48,7 +61,7 @@ def test_python_is_not_blamed_for_a_library_that_the_system_refuses(
     monkeypatch.syspath_prepend(tmp_path)
     with pytest.raises(ImportError) as refusal:
         importlib.import_module("refused")
-    why = failed_starts.no_library(refusal.value)
+    why = str(CannotStart(failed_starts.no_library(refusal.value)))
     assert f"findmnt -T {tmp_path}" in why
     assert sys.executable not in why
 
@@ -66,7 +79,8 @@ def with_another_python(folder: Path, *words: str, **variables: str) -> "subproc
 @pytest.mark.parametrize("process", ["router", "slave", "master"])
 def test_a_release_for_another_python_gives_one_sentence(process: str, tmp_path: Path) -> None:
     done = with_another_python(tmp_path, f"tinysns.{process}")
-    why = failed_starts.reason(tmp_path, process)
+    why, problem = failed_starts.reason(tmp_path, process)
+    assert problem.code == Code.RELEASE_DAMAGED
     assert why.endswith("built for Python 3.99; run ansible-playbook deploy.yml")
     assert (done.returncode, done.stderr) == (2, f"{process}: {why}\n")
 

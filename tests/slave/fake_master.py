@@ -45,7 +45,7 @@ async def main() -> None:
     with hold_lock(folder / "master.lock"):
         if behaviour != "silent":
             heartbeats = Heartbeats(folder / "slave.sock")
-            heartbeats.set_state(incarnation, "")
+            heartbeats.set_state(incarnation, None)
             heartbeats.start()
         if behaviour == "busy":
             await asyncio.sleep(0.5)

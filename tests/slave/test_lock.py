@@ -24,7 +24,7 @@ def test_a_second_master_reports_the_pid_of_the_first(tmp_path: Path) -> None:
 
 
 def test_no_runtime_folder_is_one_sentence(tmp_path: Path) -> None:
-    with pytest.raises(CannotStart, match="check the runtime folder"):
+    with pytest.raises(CannotStart, match="lock: No such file"):
         hold_lock(tmp_path / "missing" / "master.lock").__enter__()
 
 

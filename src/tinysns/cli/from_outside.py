@@ -5,7 +5,7 @@ from collections.abc import Collection
 
 import grpc
 
-from tinysns.cli.causes import Cause
+from tinysns.domain.problems import Code, Problem
 from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.settings import RouterSettings, SlaveSettings
@@ -13,11 +13,10 @@ from tinysns.slave.call_back import CONNECT_SECONDS, addresses_in, closed
 from tinysns.wire.v1 import slave_pb2
 
 _ANSWER_SECONDS = 2 * CONNECT_SECONDS
-_STEP = "check `sudo nft list ruleset` on both sides, and your provider's firewall; see 'Ports' in docs/deploying.md"
 
 
-async def check(settings: SlaveSettings | RouterSettings) -> list[Cause]:
-    """Return a cause if a port is open only from this host, or if no other host answers."""
+async def check(settings: SlaveSettings | RouterSettings) -> list[Problem]:
+    """Return a problem if a port is open only from this host, or if no other host answers."""
     ip = settings.listen.rpartition(":")[0]
     others = dict(sorted((member.name, member.slave) for member in settings.members if member.name != settings.name))
     if not others:
@@ -26,14 +25,16 @@ async def check(settings: SlaveSettings | RouterSettings) -> list[Cause]:
     listening = own - await closed(own)
     replies = await asyncio.gather(*(_closed_for(slave, listening) for slave in others.values()))
     if all(reply is None for reply in replies):
-        return [Cause(f"no slave of another host answers: {', '.join(others)}", f"start them, or {_STEP}")]
+        return [Problem(Code.OTHERS_SILENT, f"no slave of another host answers: {', '.join(others)}")]
     blocked = {address for reply in replies for address in reply or ()}
     blocked -= await closed(blocked)  # a process may have ended since the first test
     if not blocked:
         return []
     hosts = ", ".join(name for name, reply in zip(others, replies, strict=True) if reply)
     ports = ", ".join(sorted(address.rpartition(":")[2] for address in blocked))
-    return [Cause(f"a firewall or the network keeps {hosts} from these ports of this host: {ports}", _STEP)]
+    return [
+        Problem(Code.PORT_BLOCKED, f"a firewall or the network keeps {hosts} from these ports of this host: {ports}")
+    ]
 
 
 async def _closed_for(slave: str, addresses: Collection[str]) -> list[str] | None:

@@ -24,10 +24,12 @@ def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
         raise click.UsageError("--watch and --json cannot be combined")
 
     async def work() -> None:
-        found = await cluster_status(*client_config.endpoints(routers))
-        status_table.show(found, as_json)
+        endpoints = client_config.endpoints(routers)
+        found = await cluster_status(*endpoints)
+        place = status_table.place_of(found, endpoints)
+        status_table.show(found, place, as_json)
         if found.problems():
-            running.fail(status_table.problem_lines(found), running.EXIT_UNKNOWN)
+            running.fail(status_table.problem_lines(found, place), running.EXIT_UNKNOWN)
 
     running.run(status_table.watch(client_config.endpoints(routers)) if watch else work())
 
@@ -52,19 +54,22 @@ def why(as_json: bool) -> None:
     try:
         _show_why(why_.explain(client_config.CONFIG.parent), as_json)
     except why_.CannotLook as e:
-        _show_why(list(why_.diagnosis([e.cause])), as_json)
+        _show_why([*why_.diagnosis([e.problem], e.place), *why_.codes([e.problem])], as_json)
         sys.exit(e.exit_code)
 
 
 def _without_libraries(error: ImportError, kinds: Sequence[str]) -> Iterator[tuple[str, str]]:
     from tinysns.cli import units
+    from tinysns.domain.advice import Place, next_step
+    from tinysns.runtime.discovery import place_in
     from tinysns.runtime.failed_starts import no_library
 
-    problem, _, remedy = no_library(error).rpartition("; ")
-    yield "cause", problem
-    yield "next", remedy
+    problem = no_library(error)
+    yield "cause", problem.sentence
+    yield "next", next_step(problem, place_in(client_config.CONFIG) or Place.DEPLOYED)
     for kind in kinds:
         yield from units.evidence(units.read_unit(kind, units.RUN))
+    yield "code", problem.code
 
 
 def _show_why(found: Sequence[tuple[str, str]], as_json: bool) -> None:
@@ -73,7 +78,7 @@ def _show_why(found: Sequence[tuple[str, str]], as_json: bool) -> None:
         click.echo(json.dumps(found))
         return
     before = ""
-    for name, sentence in found:
+    for name, sentence in (line for line in found if line[0] != "code"):  # codes are for programs
         click.echo(click.style(f"{'' if name == before else _LABELS.get(name, name):10}", bold=True) + sentence)
         before = name
 

@@ -10,6 +10,7 @@ import click
 
 from tinysns.cli import client_config, tokens
 from tinysns.runtime import failed_starts
+from tinysns.runtime.errors import CannotStart
 
 if TYPE_CHECKING:  # the real import would slow down --help
     from tinysns.client import Client, SnsError, Wait
@@ -82,7 +83,7 @@ def fail_to_import(command: str, error: ImportError) -> NoReturn:
     if sys.platform != "linux":
         sentence = f"`{command}` needs {error.name}, which is missing here; the servers and their commands need Linux"
     elif (client_config.CONFIG.parent / "slave.toml").exists():  # an upgrade of the system has replaced Python
-        fail(failed_starts.no_library(error), EXIT_UNKNOWN)
+        fail(str(CannotStart(failed_starts.no_library(error))), EXIT_UNKNOWN)
     elif error.name == "raftnode":
         sentence = f"`{command}` needs the servers, which are not installed; see 'Install' in docs/start.md"
     else:

@@ -13,24 +13,34 @@ from rich.live import Live
 from rich.table import Table
 from rich.text import Text
 
+from tinysns.cli import client_config
 from tinysns.cli.client_config import Endpoints
 from tinysns.client import Unreachable
+from tinysns.domain.advice import Place, next_step
+from tinysns.operators import older
 from tinysns.operators.evidence import overview_of
-from tinysns.operators.health import problems_of
+from tinysns.operators.health import findings_of
 from tinysns.operators.overview import Overview, Role
 from tinysns.operators.status import ClusterStatus, MasterState, RouterState, SlaveState, cluster_status
+from tinysns.runtime.discovery import place_in
 
 _COLUMNS = ("host", "process", "pid", "inc", "state", "term", "commit", "applied", "restarts", "up")
 _RIGHT = ("pid", "inc", "term", "commit", "applied", "restarts", "up")
 _WATCH_SECONDS = 1.0
-_WORDS = {Role.SEARCHING: "no leader", Role.REFUSING: "not serving"}
+_WORDS = {Role.SEARCHING: "no leader", Role.REFUSING: "not serving", Role.SILENT: "no answer"}
+_NOT_ASKED = "its address is unknown"
 
 
-def show(status: ClusterStatus, as_json: bool) -> None:
+def place_of(status: ClusterStatus, endpoints: Endpoints) -> Place:
+    slaves = [slave.address for slave in (*status.slaves, *status.unreported_slaves)]
+    return place_in(client_config.CONFIG, endpoints.routers) or older.place_of(slaves)
+
+
+def show(status: ClusterStatus, place: Place, as_json: bool) -> None:
     if not as_json:
         _console().print(_overview(status))
         return
-    leader, problems = status.leader, tuple(problems_of(status))
+    leader, findings = status.leader, tuple(findings_of(status))
     found = {
         "leader": leader.name if leader else None,
         "term": leader.term if leader else None,
@@ -39,22 +49,24 @@ def show(status: ClusterStatus, as_json: bool) -> None:
     }
     _add_aliases(found)
     found.update(
-        next_steps=[problem.next_step for problem in problems],
-        voters_healthy=all(problem.spares_quorum for problem in problems),
+        next_steps=[next_step(finding.problem, place) for finding in findings],
+        voters_healthy=all(finding.spares_quorum for finding in findings),
         spare_voters=status.spare_voters,
         readers=status.readers,
+        problem_codes=[finding.problem.code for finding in findings],
     )
     click.echo(json.dumps(found))
 
 
-def problem_lines(status: ClusterStatus) -> str:
+def problem_lines(status: ClusterStatus, place: Place) -> str:
     """Return the verdict on an unhealthy cluster, then a line for each problem. Each next step appears once."""
-    problems = tuple(problems_of(status))
-    verdict = "unhealthy, but writes are not affected" if all(p.spares_quorum for p in problems) else "unhealthy"
+    findings = tuple(findings_of(status))
+    verdict = "unhealthy, but writes are not affected" if all(f.spares_quorum for f in findings) else "unhealthy"
     lines, steps = [f"{verdict}:"], set()
-    for problem in problems:
-        lines.append(f"- {problem.sentence}." + ("" if problem.next_step in steps else f" Next: {problem.next_step}."))
-        steps.add(problem.next_step)
+    for finding in findings:
+        step = next_step(finding.problem, place)
+        lines.append(f"- {finding.sentence}." + ("" if step in steps else f" Next: {step}."))
+        steps.add(step)
     return "\n".join(lines)
 
 
@@ -76,7 +88,7 @@ async def watch(endpoints: Endpoints) -> None:
                 status = await cluster_status(*endpoints)
                 found = _overview(status)
                 if status.problems():
-                    found = Group(found, _bad(problem_lines(status)))
+                    found = Group(found, _bad(problem_lines(status, place_of(status, endpoints))))
             except Unreachable as e:
                 found = Group(_bad(str(e)))
             if console.is_terminal:
@@ -102,11 +114,14 @@ def _table(status: ClusterStatus, found: Overview) -> Table:
         table.add_column(name, justify="right" if name in _RIGHT else "left", no_wrap=True, header_style="bold")
     for router in status.routers:
         table.add_row(*_router(router, status.host_of(router)))
-    for master, slave in zip(status.masters, status.slaves, strict=True):
-        table.add_row(*_master(master, slave, _role(master, status, found)))
-        table.add_row(*_slave(slave, status.backup_router_of(slave)))
+    hosts = [*zip(status.masters, status.slaves, strict=True)]
     for name in status.unreported:
-        table.add_row(name, "master", "", "", _bad("no answer"))
+        slave = status.slave_of_unreported(name) or SlaveState("", _NOT_ASKED, name)
+        hosts.append((MasterState("", _NOT_ASKED, name), slave))
+    for master, slave in sorted(hosts, key=lambda host: host[0].name):
+        table.add_row(*_master(master, slave, _role(master, status, found)))
+        if slave.address:
+            table.add_row(*_slave(slave, status.backup_router_of(slave)))
     return table
 
 
@@ -119,7 +134,7 @@ def _router(router: RouterState, host: str) -> tuple[str | Text, ...]:
 def _master(master: MasterState, slave: SlaveState, role: Text) -> tuple[str | Text, ...]:
     restarts = "" if slave.unreachable else str(slave.restarts)
     if master.unreachable:
-        return master.name, "master", "", "", _bad("no answer"), "", "", "", restarts
+        return master.name, "master", "", "", role, "", "", "", restarts
     numbers = (master.term, master.commit_index, master.applied_index)
     return (
         master.name, "master", str(master.pid), str(master.incarnation), role, *map(str, numbers), restarts,

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from tinysns.domain.back_off import USAGE_STATUS
 from tinysns.runtime import failed_starts
+from tinysns.runtime.failed_starts import Reason
 
 RUN = Path("/run")
 _COMMAND_SECONDS = 10.0
@@ -21,6 +22,7 @@ _SHOWN_LINES = 12
 _ENDINGS = {"1": "exit status", "2": "killed by signal", "3": "killed by signal"}  # by ExecMainCode
 # Only these leave a reason (runtime/failed_starts.py). 1: Python lacks the release. 203: systemd cannot execute Python.
 _EXITS_WITH_REASON = {f"exit status {status}" for status in (1, USAGE_STATUS, 203)}
+_NO_FAILURE = Reason()
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +32,7 @@ class Unit:
     kind: str
     is_stopped: bool = False
     is_masked: bool = False
-    failure: str = ""  # why its last start has failed
+    failure: Reason = _NO_FAILURE
     max_tasks: int | None = None  # its limit for threads and processes together
     state: str = ""  # in the words of systemd; empty: systemd was not asked
     last_exit: str = ""  # empty while the process runs
@@ -50,12 +52,13 @@ def read_unit(kind: str, runtime: Path) -> Unit:
     max_tasks = properties.get("TasksMax", "")
     ending = _ENDINGS.get(properties.get("ExecMainCode", ""))
     last_exit = f"{ending} {properties.get('ExecMainStatus')}" if ending else ""
+    has_reason = not last_exit or last_exit in _EXITS_WITH_REASON
     states = (properties.get(key) for key in ("ActiveState", "SubState", "Result"))
     return Unit(
         kind,
         is_stopped=properties.get("ActiveState") in ("inactive", "failed"),
         is_masked=properties.get("LoadState") == "masked",
-        failure=failed_starts.reason(runtime, kind) if not last_exit or last_exit in _EXITS_WITH_REASON else "",
+        failure=failed_starts.reason(runtime, kind) if has_reason else _NO_FAILURE,
         max_tasks=int(max_tasks) if max_tasks.isdecimal() else None,
         state=", ".join(state for state in states if state and state != "success") or "systemd does not answer",
         last_exit=last_exit,
@@ -70,12 +73,9 @@ def evidence(unit: Unit) -> Iterator[tuple[str, str]]:
         return
     facts = (unit.state, unit.last_exit, unit.restarts and f"restarts after failed starts: {unit.restarts}")
     yield "unit", f"{unit.name}: {'; '.join(fact for fact in facts if fact)}"
-    for line in unit.journal or (f"no lines that this user can read; run `{journal_command(unit.name)}`",):
+    command = f"sudo journalctl -u {unit.name} -n {_READ_LINES}"
+    for line in unit.journal or (f"no lines that this user can read; run `{command}`",):
         yield "journal", line
-
-
-def journal_command(name: str) -> str:
-    return f"sudo journalctl -u {name} -n {_READ_LINES}"
 
 
 def output_of(*command: str) -> str:

@@ -22,13 +22,14 @@ from typing import TypeVar
 import click
 
 from tinysns.cli import causes, from_outside
-from tinysns.cli.causes import Cause
 from tinysns.cli.client_config import host_settings
 from tinysns.cli.status_table import duration
 from tinysns.cli.units import RUN, Unit, evidence, output_of, read_unit
 from tinysns.domain import events
+from tinysns.domain.advice import Place, next_step, with_remedy
 from tinysns.domain.events import Elected, Ended
-from tinysns.operators.advice import DEPLOYED, PLAYGROUND, Advice
+from tinysns.domain.problems import Code, Problem
+from tinysns.operators import older
 from tinysns.operators.evidence import overview_of
 from tinysns.operators.overview import Writes
 from tinysns.operators.status import (
@@ -36,13 +37,13 @@ from tinysns.operators.status import (
     MasterState,
     RouterState,
     SlaveState,
-    advice_for,
     master_state,
     router_state,
     slave_state,
 )
 from tinysns.runtime import recent_log
 from tinysns.runtime.access import no_address
+from tinysns.runtime.discovery import place_in
 from tinysns.runtime.settings import MasterSettings, RouterSettings, SettingsError, SlaveSettings, load
 
 T = TypeVar("T")
@@ -68,14 +69,14 @@ class Known:
     disk: str  # free space for the data folder, as a sentence
     at: float  # wall clock, for display
     crashes: Sequence[tuple[float, Ended]] = ()  # from the journal, with their times, newest first
-    of_host: Sequence[Cause] = ()  # problems of its address and its disk
+    of_host: Sequence[Problem] = ()  # problems of its address and its disk
     slave_unit: Unit = _STARTED_SLAVE
     router_unit: Unit | None = None  # None: the router runs on another host
     has_backup_router: bool = False
     other_masters: Sequence[MasterState] = ()  # asked only if the master has no leader
-    from_outside: Sequence[Cause] = ()  # asked only if the host finds no cause by itself
+    from_outside: Sequence[Problem] = ()  # asked only if the host finds no cause by itself
     other_routers: Sequence[RouterState] = ()  # asked together with the other masters
-    place: Advice = DEPLOYED
+    place: Place = Place.DEPLOYED
 
     @property
     def cluster(self) -> ClusterStatus:
@@ -84,13 +85,12 @@ class Known:
 
 
 class CannotLook(click.ClickException):
-    """A file of this host cannot be used, so that `cause` is all that `sns why` finds."""
+    """A file of this host cannot be used, so that `problem` is all that `sns why` finds."""
 
-    def __init__(self, problem: str, config: Path) -> None:
-        is_playground = os.path.isdir(config.parent / "cuts")  # the settings cannot tell the place
-        cause = causes.of_file(problem).at(PLAYGROUND if is_playground else DEPLOYED)
-        super().__init__(f"{cause.sentence}; {cause.next_step}")
-        self.cause = cause
+    def __init__(self, sentence: str, config: Path) -> None:
+        self.problem = Problem(Code.SETTINGS_UNUSABLE, sentence)
+        self.place = place_in(config / "client.toml") or older.place_of_folder(config)
+        super().__init__(f"{sentence}; {next_step(self.problem, self.place)}")
 
 
 def explain(config: Path) -> list[tuple[str, str]]:
@@ -114,7 +114,7 @@ def _explain(config: Path) -> list[tuple[str, str]]:
         silent = asyncio.run(router_state(address, ca)).unreachable
         unit = _router_unit()
         found = [*_of_silent_unit(unit, silent)] if silent else asyncio.run(from_outside.check(router))
-        return list(diagnosis(found, unit))
+        return [*diagnosis(found, Place.DEPLOYED, unit), *codes(found)]
     return list(lines(look(config)))
 
 
@@ -137,11 +137,12 @@ def look(config: Path) -> Known:
 
     of_host = list(causes.of_disk(master.data, master.reserve_mb))
     if lacking := no_address(slave.listen.rpartition(":")[0]):  # another host may have it: do not call it
-        of_host.insert(0, causes.of_address(lacking))
+        of_host.insert(0, lacking)
         states = SlaveState(slave.listen, _NOT_ASKED), MasterState(own, _NOT_ASKED), RouterState(router, _NOT_ASKED)
     else:
         states = asyncio.run(ask())
-    is_deployed = slave.runtime.parent == RUN  # a playground has neither systemd nor a journal
+    place = place_in(config / "client.toml") or older.place_of([slave.listen])
+    is_deployed = place is Place.DEPLOYED  # a playground has neither systemd nor a journal
     slave_unit = read_unit("slave", slave.runtime) if is_deployed else _STARTED_SLAVE
     if slave_unit.is_stopped:
         of_host += causes.of_data_folder(master.data)
@@ -158,7 +159,7 @@ def look(config: Path) -> Known:
         has_backup_router=slave.backup_router is not None,
         other_masters=other_masters,
         other_routers=other_routers,
-        place=DEPLOYED if is_deployed else advice_for([slave.listen]),
+        place=place,
     )
     return known if any(_causes(known)) else replace(known, from_outside=asyncio.run(from_outside.check(slave)))
 
@@ -169,7 +170,7 @@ def _settings(file: Path, kind: type[T]) -> T:
     try:
         return load(file, kind)
     except SettingsError as e:
-        raise CannotLook(f"the service cannot start with its settings: {e}", file.parent) from None
+        raise CannotLook(f"the service cannot start with its settings: {e.problem.sentence}", file.parent) from None
 
 
 def _router_unit() -> Unit:
@@ -204,23 +205,23 @@ def disk(folder: Path) -> str:
 
 def lines(known: Known) -> Iterator[tuple[str, str]]:
     """Yield the key and the sentence of each line."""
-    found = [cause.at(known.place) for cause in [*_causes(known)] or [causes.HEALTHY]]
-    yield from diagnosis(found, known.slave_unit, known.router_unit)
+    found = [*_causes(known)]
+    yield from diagnosis(found, known.place, known.slave_unit, known.router_unit)
     yield from _leadership(known)
     yield "slave", _slave(known)
     yield "master", _master(known)
     yield "log", _positions(known)
     yield "disk", known.disk
     recent = [entry for entry in known.log if entry.is_bad and known.at - entry.at < _RECENT_SECONDS]
-    fit = known.place.fit
-    bad = [entry for entry in recent if not any(fit(_gist(entry)) in f"{c.sentence}; {c.next_step}" for c in found)]
+    bad = [entry for entry in recent if not _repeats_a_cause(known, entry)]
     if not bad:
         yield "matters", f"no {'other ' if recent else ''}warnings in the last 24 hours"
     for entry in bad[-_SHOWN_WARNINGS:]:
-        yield "matters", f"{_clock(entry.at)} {entry.kind}: {fit(entry.sentence)}"
+        yield "matters", f"{_clock(entry.at)} {entry.kind}: {entry.sentence}"
+    yield from codes(found)
 
 
-def _causes(known: Known) -> Iterator[Cause]:
+def _causes(known: Known) -> Iterator[Problem]:
     """Yield the problems of this host, without those that only follow from a removal, a missing address or slave."""
     if removal := list(causes.of_removal(known.master, known.other_masters)):
         yield from removal
@@ -241,23 +242,34 @@ def _causes(known: Known) -> Iterator[Cause]:
         yield causes.of_backup_router(known.router, known.slave, known.log)
 
 
-def _of_silent_unit(unit: Unit, unreachable: str) -> Iterator[Cause]:
+def _of_silent_unit(unit: Unit, unreachable: str) -> Iterator[Problem]:
     yield from causes.of_task_limit(unit)
     yield causes.of_unit(unit, unreachable)
 
 
-def diagnosis(found: Sequence[Cause], *units: Unit | None) -> Iterator[tuple[str, str]]:
+def diagnosis(found: Sequence[Problem], place: Place, *units: Unit | None) -> Iterator[tuple[str, str]]:
     """Yield the lines of each cause, and then the evidence for those that are only symptoms."""
     for cause in found or (causes.HEALTHY,):
         yield "cause", cause.sentence
-        yield "next", cause.next_step
+        yield "next", next_step(cause, place)
+    unexplained = {cause.fields.get("unit", _STARTED_SLAVE.name) for cause in found if cause.code in causes.SYMPTOMS}
     for unit in units:
-        if unit is not None and any(cause.evidence_of == unit.kind for cause in found):
+        if unit is not None and unit.name in unexplained:
             yield from evidence(unit)
 
 
-def _gist(entry: recent_log.Entry) -> str:
-    return entry.event.why if isinstance(entry.event, Ended) and entry.event.why else entry.sentence
+def codes(found: Sequence[Problem]) -> Iterator[tuple[str, str]]:
+    """Yield a line for each cause. They come last, because programs may count on the places of the others."""
+    return (("code", cause.code) for cause in found or (causes.HEALTHY,))
+
+
+def _repeats_a_cause(known: Known, entry: recent_log.Entry) -> bool:
+    if isinstance(entry.event, Ended):
+        process = known.master if entry.event.kind == "master" else known.slave
+        return bool(entry.event.why and process.unreachable)
+    master, slave = known.master, known.slave
+    reported = filter(None, (master.cause, *master.router_causes, slave.master_cause, slave.backup_router_cause))
+    return any(entry.sentence == one.sentence or entry.sentence.endswith(with_remedy(one)) for one in reported)
 
 
 def _leadership(known: Known) -> Iterator[tuple[str, str]]:

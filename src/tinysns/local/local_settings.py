@@ -99,7 +99,7 @@ def settings_files(
     elif host.votes:
         slave |= {"backup_router": routing | dict(given.get("router", {}))}
     write("slave", f"{host.name}/slave.toml", slave)
-    files[f"{host.name}/client.toml"] = {"routers": tls_routers, "ca": folder / "pki/ca.pem"}
+    files[f"{host.name}/client.toml"] = {"routers": tls_routers, "ca": folder / "pki/ca.pem", "place": "playground"}
     return files
 
 

@@ -17,7 +17,7 @@ def _run(arguments: argparse.Namespace, founds: bool) -> int:
     from tinysns.master import founding
     from tinysns.runtime.access import no_access
     from tinysns.runtime.process import CannotStart, run
-    from tinysns.runtime.settings import MasterSettings, SettingsError, load
+    from tinysns.runtime.settings import MasterSettings, load
 
     try:
         if not founds:  # `run` first records which settings this process loads
@@ -31,11 +31,11 @@ def _run(arguments: argparse.Namespace, founds: bool) -> int:
             founding.confirm(settings)
         else:
             founding.join(settings, arguments.join)
-    except (SettingsError, CannotStart) as e:
+    except CannotStart as e:
         return cannot_start("master", e)
     except OSError as e:
         if why := no_access(e):
-            return cannot_start("master", why)
+            return cannot_start("master", CannotStart(why))
         raise
     return 0
 

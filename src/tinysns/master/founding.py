@@ -22,6 +22,7 @@ from pathlib import Path
 import msgspec
 import raftnode
 
+from tinysns.domain.problems import Code, problem
 from tinysns.master.member_data import check_not_rolled_back
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings, Member
@@ -125,20 +126,16 @@ def membership(settings: MasterSettings) -> Membership:
     found = _read(settings.data / "cluster.json")
     if found is None:
         if not settings.data.is_dir():
-            raise CannotStart(f"the data folder {settings.data} is missing; mount its disk, or restore the folder")
-        raise CannotStart(
-            f"{settings.data} holds no member: the first deploy is incomplete, or the disk was lost;"
-            " run ansible-playbook deploy.yml, which prints the next step"
-        )
+            raise CannotStart(problem(Code.DATA_FOLDER_MISSING, f"the data folder {settings.data} is missing"))
+        sentence = f"{settings.data} holds no member: the first deploy is incomplete, or the disk was lost"
+        raise CannotStart(problem(Code.DATA_FOLDER_EMPTY, sentence))
     try:
         mine = msgspec.convert(found, Membership)
     except msgspec.ValidationError as e:
-        raise CannotStart(f"{settings.data}/cluster.json is damaged; restore it from a backup of this host") from e
+        raise CannotStart(problem(Code.MEMBERSHIP_DAMAGED, f"{settings.data}/cluster.json is damaged")) from e
     if mine.node != settings.node:
-        raise CannotStart(
-            f"{settings.data} belongs to node {mine.node}, but the settings have node {settings.node};"
-            " check that no disks were exchanged, then run ansible-playbook deploy.yml"
-        )
+        sentence = f"{settings.data} belongs to node {mine.node}, but the settings have node {settings.node}"
+        raise CannotStart(problem(Code.DATA_OF_OTHER_MEMBER, sentence))
     check_not_rolled_back(settings)
     return mine
 
@@ -151,9 +148,7 @@ def next_incarnation(data: Path) -> int:
     except FileNotFoundError:
         incarnation = 1
     except ValueError as e:
-        raise CannotStart(
-            f"{path} is damaged; write a number into it that is greater than any incarnation in this host's journal"
-        ) from e
+        raise CannotStart(problem(Code.INCARNATION_DAMAGED, f"{path} is damaged")) from e
     replace_durably(path, f"{incarnation}\n")
     return incarnation
 
@@ -164,7 +159,7 @@ def _read(path: Path) -> dict[str, object] | None:
     except FileNotFoundError:
         return None
     except (ValueError, UnicodeDecodeError) as e:
-        raise CannotStart(f"{path} is damaged ({e}); restore it from a backup of this host") from e
+        raise CannotStart(problem(Code.MEMBERSHIP_DAMAGED, f"{path} is damaged ({e})")) from e
     if not isinstance(found, dict):
-        raise CannotStart(f"{path} is damaged; restore it from a backup of this host")
+        raise CannotStart(problem(Code.MEMBERSHIP_DAMAGED, f"{path} is damaged"))
     return found

@@ -12,6 +12,8 @@ import threading
 import time
 from pathlib import Path
 
+from tinysns.domain.problems import Problem
+from tinysns.rpc.problems import encode_problem
 from tinysns.wire.v1 import slave_pb2
 
 BEAT_SECONDS = 0.5
@@ -31,9 +33,15 @@ class Heartbeats:
     def start(self) -> None:
         threading.Thread(target=self._beat, name="heartbeats", daemon=True).start()
 
-    def set_state(self, incarnation: int, problem: str) -> None:
-        """Send a new state at once and with each heartbeat. `problem`: why this master does not serve, or empty."""
-        state = slave_pb2.Heartbeat(pid=os.getpid(), incarnation=incarnation, serving=not problem, problem=problem)
+    def set_state(self, incarnation: int, problem: Problem | None) -> None:
+        """Send a new state at once and with each heartbeat. `problem`: why this master does not serve."""
+        state = slave_pb2.Heartbeat(
+            pid=os.getpid(),
+            incarnation=incarnation,
+            serving=problem is None,
+            problem=problem.sentence if problem else "",
+            cause=encode_problem(problem),
+        )
         if state != self._last:
             self._last = state
             self._news.set()

@@ -5,7 +5,9 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
+from tinysns.domain.problems import Code, problem
 from tinysns.runtime import pidlock
+from tinysns.runtime.access import no_access
 from tinysns.runtime.process import CannotStart
 
 
@@ -18,10 +20,12 @@ def hold_lock(path: Path) -> Iterator[None]:
     try:
         descriptor = pidlock.hold(path)
     except OSError as e:
-        raise CannotStart(f"cannot open {path}: {e.strerror}; check the runtime folder and its owner") from e
+        unknown = problem(Code.START_FAILED, f"cannot open {path}: {e.strerror}")
+        raise CannotStart(no_access(e) or unknown) from e
     if descriptor is None:
         holder = pidlock.read_pid(path) or "unknown"
-        raise CannotStart(f"another master runs on this host already (pid {holder}, lock {path})")
+        sentence = f"another master runs on this host already (pid {holder}, lock {path})"
+        raise CannotStart(problem(Code.ALREADY_RUNNING, sentence))
     try:
         yield
     finally:

@@ -10,6 +10,7 @@ import raftnode
 from grpc import StatusCode
 
 from tinysns import __version__
+from tinysns.domain.advice import with_remedy
 from tinysns.domain.levels import NEWEST
 from tinysns.domain.membership import Part
 from tinysns.master import snapshot_sender
@@ -21,6 +22,7 @@ from tinysns.master.snapshot_sender import SnapshotSender, TooManyTransfers
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.replication.replica import Replica
 from tinysns.rpc.failures import AnyContext, CallFailed
+from tinysns.rpc.problems import encode_problem
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.single_flight import SingleFlight
@@ -116,6 +118,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             serving=not replica.problem,
             aside=replica.is_aside,
             problem=replica.problem or replica.no_space,
+            cause=encode_problem(replica.cause),
             role=pb.Role.Name(view.role),
             leader=view.leader,
             leader_address=self._addresses.get(view.leader, ""),
@@ -145,7 +148,8 @@ class MasterService(master_pb2_grpc.MasterServicer):
             log_bytes=status.log_bytes,
             voters=sorted(group.voters),
             learners=sorted(group.learners),
-            router_problems=self._router_links.problems,
+            router_problems=map(with_remedy, self._router_links.problems),
+            router_causes=filter(None, map(encode_problem, self._router_links.problems)),
             short_of_space=replica.is_short,
             retention_posts=settings.retention_posts,
             deletes_posts=True,

@@ -9,6 +9,7 @@ incarnation, and the peers would accept a high one.
 """
 
 import contextlib
+import errno
 import os
 import shutil
 import sqlite3
@@ -16,12 +17,12 @@ from pathlib import Path
 
 import raftnode
 
+from tinysns.domain.problems import Code, Problem, problem
 from tinysns.replication.disk_space import reserve_bytes
 from tinysns.replication.interface import RolledBack
-from tinysns.runtime.access import no_port
+from tinysns.runtime.access import no_port, of_folder
 from tinysns.runtime.process import CannotStart
-from tinysns.runtime.settings import MasterSettings, certificate_name
-from tinysns.storage.damage import DISK_FIRST, Unreadable
+from tinysns.runtime.settings import MasterSettings, SettingsError, certificate_name
 from tinysns.storage.database import remove_write_ahead_log
 from tinysns.storage.disk import replace_durably
 from tinysns.storage.layout import database_in_force
@@ -36,36 +37,35 @@ UNREADABLE_STATE = "unreadable_state"  # a mark: a read has failed, so the next 
 _FREE_BYTES = 24 * 1024 * 1024
 _FREE_INODES = 32
 _LOG_FILE_MB, _LOG_KEEP_MB = 16, 64
+_NOT_DAMAGED: dict[type[StateError], Code] = {
+    StateLocked: Code.STATE_LOCKED,
+    ForeignState: Code.DATA_OF_OTHER_MEMBER,
+    UnknownSchema: Code.DATA_OF_OTHER_RELEASE,
+}
 
 
 class Damaged(CannotStart):
     """This master must not vote with its data; the message says why, and what to do.
 
     The remedy discards the data, so do not raise it for a file that the operating system refuses (runtime/access.py).
-    `may_be_disk`: a failed read looks the same (storage/damage.py).
     """
 
-    def __init__(self, settings: MasterSettings, why: object, *, may_be_disk: bool = False) -> None:
-        remedy = (
-            "to rebuild this master from the others, run ansible-playbook playbooks/replace.yml"
-            f" -e replace_host={settings.name} -e replace_discard=yes"
-        )
-        if len(settings.members) == 1:
-            remedy = "no other master has the data, so restore a backup: see 'Restore' in docs/operations.md"
-        if may_be_disk:
-            remedy = f"{DISK_FIRST} {remedy}"
-        super().__init__(f"the data in {settings.data} cannot be used, and must not vote: {why}; {remedy}")
+    def __init__(self, settings: MasterSettings, why: object, code: Code = Code.DATA_DAMAGED) -> None:
+        sentence = f"the data in {settings.data} cannot be used, and must not vote: {why}"
+        is_alone = len(settings.members) == 1
+        super().__init__(problem(Code.ONLY_COPY_DAMAGED if is_alone else code, sentence, host=settings.name))
 
 
-def shortage(data: Path) -> str:
-    """Return why the disk has no room to open the log and the state, or an empty string if it has."""
+def shortage(data: Path) -> Problem | None:
+    """Return a problem if the disk has no room to open the log and the state."""
     found = os.statvfs(data)
     free_bytes = found.f_bavail * found.f_frsize
     few_inodes = found.f_files > 0 and found.f_favail < _FREE_INODES  # 0 files: the file system has no fixed number
     if free_bytes >= _FREE_BYTES and not few_inodes:
-        return ""
+        return None
     free = f"{free_bytes >> 20} MiB and {found.f_favail} files free"
-    return f"the disk of {data} is full ({free}); make room on it"
+    code = Code.INODES_USED_UP if few_inodes else Code.DISK_FULL
+    return of_folder(code, f"the disk of {data} is full ({free})", data)
 
 
 def reclaim_space(data: Path) -> None:
@@ -89,7 +89,7 @@ def check_not_rolled_back(settings: MasterSettings) -> None:
     """Raise Damaged if the peers have found that this data is an older copy."""
     mark = settings.data / ROLLED_BACK
     if mark.exists():
-        raise Damaged(settings, f"it is an older copy, as {mark.read_text().strip()}")
+        raise Damaged(settings, f"it is an older copy, as {mark.read_text().strip()}", Code.DATA_OUTDATED)
 
 
 def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> tuple[StateMachine, raftnode.Node]:
@@ -116,17 +116,17 @@ def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> 
             tls=_credentials(settings),
         )
     except raftnode.CannotListen as e:
-        raise CannotStart(f"{settings.name}: {no_port(settings.me.peers)}") from e
+        raise CannotStart(no_port(settings.me.peers)) from e
     except raftnode.InUse as e:
-        raise CannotStart(f"{settings.name}: {e}") from e
+        raise CannotStart(problem(Code.ALREADY_RUNNING, str(e))) from e
     except raftnode.Unusable as e:
-        raise Damaged(settings, e, may_be_disk=True) from e
+        raise Damaged(settings, e) from e
     except OSError as e:
         if e.filename is None:  # not a file: a thread or a descriptor was refused
-            raise CannotStart(f"{settings.name}: {e}") from e
+            raise CannotStart(problem(Code.FILE_LIMIT if e.errno == errno.EMFILE else Code.START_FAILED, str(e))) from e
         raise
     except ValueError as e:
-        raise CannotStart(f"invalid settings in members, [tls] or [consensus]: {e}") from e
+        raise SettingsError(f"invalid settings in members, [tls] or [consensus]: {e}") from e
     return state, node
 
 
@@ -138,12 +138,10 @@ def _open_state(settings: MasterSettings, cluster_id: str) -> StateMachine:
             state.check()
             mark.unlink()
         return state
-    except (StateLocked, ForeignState, UnknownSchema) as e:  # the data is not damaged
-        raise CannotStart(f"{settings.name}: {e}") from e
-    except Unreadable as e:
-        raise Damaged(settings, e.problem, may_be_disk=True) from e
     except StateError as e:
-        raise Damaged(settings, e) from e
+        if code := _NOT_DAMAGED.get(type(e)):
+            raise CannotStart(problem(code, e.problem)) from e
+        raise Damaged(settings, e.problem) from e
 
 
 def _credentials(settings: MasterSettings) -> tuple[str, str, str, dict[int, str]] | None:

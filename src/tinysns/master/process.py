@@ -29,6 +29,8 @@ import logging
 
 import raftnode
 
+from tinysns.domain.advice import with_remedy
+from tinysns.domain.problems import Code, Problem
 from tinysns.master import founding
 from tinysns.master.deletions import Deletions
 from tinysns.master.heartbeats import Heartbeats
@@ -83,7 +85,7 @@ class Master:
         settings = self._settings
         with hold_lock(settings.runtime / "master.lock"):
             recent_log.keep(settings.runtime, "master")
-            self._heartbeats.set_state(0, "starting")
+            self._heartbeats.set_state(0, Problem(Code.STARTING, "starting"))
             self._heartbeats.start()
             self._cluster_id = founding.membership(settings).cluster_id
             if not await self._wait_for_space():
@@ -102,11 +104,11 @@ class Master:
 
     async def _wait_for_space(self) -> bool:
         """Wait while the disk is full, before opening files there. Return False if the process was asked to stop."""
-        logged = ""
+        logged = None
         await asyncio.to_thread(reclaim_space, self._settings.data)
         while (problem := shortage(self._settings.data)) and not self._process.stopping.is_set():
             if problem != logged:
-                log.error("%s", problem)
+                log.error("%s", with_remedy(problem))
             logged = problem
             self._heartbeats.set_state(0, problem)
             await asyncio.sleep(SPACE_CHECK_SECONDS)
@@ -169,7 +171,7 @@ class Master:
             if (urgent := (replica.problem, replica.slow_members)) != reported:
                 reported = urgent
                 self._router_links.changed()
-                self._heartbeats.set_state(self._incarnation, replica.problem)
+                self._heartbeats.set_state(self._incarnation, replica.cause if replica.problem else None)
             else:
                 self._router_links.changed_soon()
             await server.set_serving(not replica.problem)

@@ -8,6 +8,8 @@ from collections.abc import Callable, Sequence
 
 import grpc
 
+from tinysns.domain.advice import with_remedy
+from tinysns.domain.problems import Code, Problem
 from tinysns.rpc.channels import Opener
 from tinysns.runtime.batch_timer import BatchTimer
 from tinysns.runtime.tasks import Tasks
@@ -52,8 +54,8 @@ class RouterLinks:
             tasks.start("router-link", link.run())
 
     @property
-    def problems(self) -> list[str]:
-        """One sentence for each router that this master cannot report to until an operator acts."""
+    def problems(self) -> list[Problem]:
+        """One for each router that this master cannot report to until an operator acts."""
         return [link.problem for link in self._links if link.problem]
 
     def clients(self) -> int:
@@ -101,8 +103,8 @@ class RouterLink:
         self._address, self._open_channel, self._state, self._tls = address, open_channel, state, tls
         self._changed = asyncio.Event()
         self._failure = ""  # of the last TLS handshake
-        self.problem = ""
-        """why this master cannot report until an operator acts; empty if it can"""
+        self.problem: Problem | None = None
+        """why this master cannot report until an operator acts"""
         self.connected = False
         """whether the router has answered on the current stream"""
         self.clients = 0
@@ -128,23 +130,21 @@ class RouterLink:
                     log.debug("%s: %r", self._address, e)
             await asyncio.sleep(pause_seconds)
 
-    def _problem_in(self, error: grpc.aio.AioRpcError) -> str:
-        """Return the problem behind this error, or an empty string if it can end without an operator."""
+    def _problem_in(self, error: grpc.aio.AioRpcError) -> Problem | None:
+        """Return the problem behind this error, or None if it can end without an operator."""
         details = error.details() or ""
         if error.code() in _REFUSED:
-            return f"{self._address}: {details}"
+            return Problem(Code.ROUTER_REFUSES, f"{self._address}: {details}")
         found = _HANDSHAKE_FAILED.search(details) if self._tls else None
         before, self._failure = self._failure, found[1] if found else ""
         if not self._failure or self._failure != before:  # a router that dies also fails one handshake
-            return ""
-        return (
-            f"TLS handshake with the router {self._address} failed ({self._failure}): the certificates do not match;"
-            " run ansible-playbook deploy.yml, which prints the next step"
-        )
+            return None
+        failed = f"TLS handshake with the router {self._address} failed ({self._failure})"
+        return Problem(Code.ROUTER_REFUSES, f"{failed}: the certificates do not match")
 
-    def _set_problem(self, problem: str) -> None:
+    def _set_problem(self, problem: Problem) -> None:
         if problem != self.problem:
-            log.error("%s", problem)
+            log.error("%s", with_remedy(problem))
         self.problem = problem
 
     async def _stream(self, channel: grpc.aio.Channel) -> None:
@@ -176,4 +176,4 @@ class RouterLink:
             async with asyncio.timeout(ANSWER_SECONDS):
                 if not isinstance(answer := await call.read(), router_pb2.Message):
                     return
-                self.problem, self.connected, self.clients = "", True, answer.state.clients
+                self.problem, self.connected, self.clients = None, True, answer.state.clients

@@ -2,36 +2,41 @@
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from tinysns.client._links.reasons import NOT_LISTENING
 from tinysns.operators.overview import Member, Overview, Role, overview
-from tinysns.operators.states import MasterState
-
-if TYPE_CHECKING:
-    from tinysns.operators.status import ClusterStatus
+from tinysns.operators.states import ClusterState, MasterState
 
 
-def overview_of(cluster: "ClusterStatus") -> Overview:
+def overview_of(cluster: ClusterState) -> Overview:
     members = members_of(cluster)
     if all(member.absence for member in members):  # only masters know which of them vote
         return overview(members, 0)
     return overview(members, len(cluster.voters) or sum(member.votes for member in members))
 
 
-def members_of(cluster: "ClusterStatus") -> list[Member]:
+def leader_of(cluster: ClusterState) -> MasterState | None:
+    """Return the leader of the overview, if it has answered."""
+    name = overview_of(cluster).leader
+    return max((m for m in cluster.masters if m.leads and m.name == name), key=lambda m: m.term, default=None)
+
+
+def members_of(cluster: ClusterState) -> list[Member]:
     """Return one member for each name. While a host changes its address, the master that answers counts."""
     listed, voters, removed = cluster.listed, cluster.voters, cluster.removed
     masters = {m.name: m for m in sorted(cluster.masters, key=lambda m: not m.unreachable) if m not in removed}
     nodes = {name: one.node for name, one in listed.items()} | {name: m.node for name, m in masters.items() if m.node}
     names = {node: name for name, node in nodes.items() if node}
     cuts = _cuts(cluster, masters)
+    failing = {slave.name for slave in (*cluster.slaves, *cluster.unreported_slaves) if slave.cannot_start_master}
     members = []
     for name in sorted({*masters, *cluster.unreported}):
         votes = nodes[name] in voters if voters and name in nodes else name not in cluster.readers
         member = Member(name, votes, cut_from=frozenset(other for other in masters if {name, other} in cuts))
         master = masters.get(name)
-        if master is None or master.unreachable:
+        if name in failing and (master is None or master.unreachable):
+            members.append(replace(member, absence=Role.CANNOT_START))
+        elif master is None or master.unreachable:
             may_work = master is None or master.unreachable != NOT_LISTENING or is_connected(cluster, master)
             members.append(replace(member, absence=Role.SILENT, may_work=may_work))
         else:
@@ -51,12 +56,12 @@ def with_answer(member: Member, master: MasterState, names: Mapping[int, str]) -
     )
 
 
-def is_connected(cluster: "ClusterStatus", master: MasterState) -> bool:
+def is_connected(cluster: ClusterState, master: MasterState) -> bool:
     """Whether any router receives the reports of this master."""
     return any(m.connected and m.address == master.address for r in cluster.all_routers for m in r.masters)
 
 
-def _cuts(cluster: "ClusterStatus", masters: dict[str, MasterState]) -> list[set[str]]:
+def _cuts(cluster: ClusterState, masters: dict[str, MasterState]) -> list[set[str]]:
     """Return the pairs of hosts that answer, although the router of one lacks the master of the other.
 
     Routers use other ports than consensus. So this counts only if one of the two masters has lost its leader.

@@ -1,4 +1,4 @@
-"""The definition of a healthy cluster: each reason why it is not, with the next step for an operator.
+"""The definition of a healthy cluster: each reason why it is not. domain/advice.py has the next steps.
 
 `sns status`, the playbooks, chaos tests and benchmarks all use this definition, through `ClusterStatus.problems`.
 
@@ -8,88 +8,74 @@ Problems of readers, and masters that have stepped aside, are marked: they stop 
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
-from tinysns.operators.advice import Advice
-from tinysns.operators.evidence import is_connected, members_of, overview_of
+from tinysns.domain.problems import Code, Problem, problem
+from tinysns.operators.evidence import is_connected, leader_of, members_of, overview_of
 from tinysns.operators.overview import Overview, Role, Writes
-
-if TYPE_CHECKING:
-    from tinysns.operators.status import ClusterStatus, MasterState, RouterState, SlaveState
-
-_AGAIN = "run `sns status` again; if this stays, "
+from tinysns.operators.states import ClusterState, MasterState, RouterState, SlaveState
 
 
 @dataclass(frozen=True, slots=True)
-class Problem:
+class Finding:
     """One reason why a cluster is not healthy. `spares_quorum`: it costs no vote. `host`: empty for all."""
 
-    sentence: str
-    next_step: str
+    problem: Problem
     spares_quorum: bool = False
     host: str = ""
 
-
-def problems_of(cluster: "ClusterStatus") -> Iterator[Problem]:
-    """Yield the problems of the whole cluster, then one for each affected host. Hosts that do not answer come first."""
-    fit = cluster.advice.fit
-    return (replace(p, sentence=fit(p.sentence), next_step=fit(p.next_step)) for p in _problems(cluster))
+    @property
+    def sentence(self) -> str:
+        return self.problem.sentence
 
 
-def _problems(cluster: "ClusterStatus") -> Iterator[Problem]:
-    removed = [of_removed(master, cluster.masters) for master in cluster.removed]
+def findings_of(cluster: ClusterState) -> Iterator[Finding]:
+    """Yield the findings of the whole cluster, then one for each affected host. Hosts that do not answer come first."""
+    removed = [Finding(of_removed(master, cluster.masters), master.reader) for master in cluster.removed]
     cluster = _without_removed(cluster)
     found = overview_of(cluster)
     if not cluster.masters:
-        yield Problem("no router knows any master", cluster.advice.inspect.format("the hosts of the masters"))
+        yield Finding(problem(Code.NO_MASTER_KNOWN, "no router knows any master"))
     elif found.cause:
-        yield Problem(found.cause, to_find_a_leader(cluster, cluster.advice))
-    hosts: dict[str, list[Problem]] = {}
-    for problem in _of_processes(cluster, found):
-        if problem.host:
-            hosts.setdefault(problem.host, []).append(problem)
+        yield Finding(of_missing_leader(cluster, found.cause))
+    hosts: dict[str, list[Finding]] = {}
+    for finding in _of_processes(cluster, found):
+        if finding.host:
+            hosts.setdefault(finding.host, []).append(finding)
         else:
-            yield problem
+            yield finding
     yield from removed
-    for host, problems in hosts.items():
-        sentence = "; ".join(problem.sentence for problem in problems)
-        yield Problem(sentence, problems[0].next_step, all(problem.spares_quorum for problem in problems), host)
+    for host, findings in hosts.items():  # the first one can cause the others, so its code stands for all
+        joined = findings[0].problem.told_as("; ".join(finding.sentence for finding in findings), host=host)
+        yield Finding(joined, all(finding.spares_quorum for finding in findings), host)
 
 
-def to_find_a_leader(cluster: "ClusterStatus", advice: Advice) -> str:
-    """Return the next step for masters that have no leader."""
+def of_missing_leader(cluster: ClusterState, sentence: str) -> Problem:
+    """Return why masters have no leader."""
     found, members = overview_of(cluster), members_of(cluster)
     absent = [member for member in members if member.votes and member.absence]
     if found.leader or not absent:
         is_cut = Role.CUT_OFF in found.roles.values() and found.writes is not Writes.AWAIT_ELECTION
-        return advice.reconnect if is_cut else _AGAIN + advice.reconnect
-    names = ", ".join(member.name for member in absent)
-    if any(member.may_work or member.cut_from for member in members if member.votes):
-        return advice.start_or_reconnect.format(names)
-    return f"bring back {names}"
+        return problem(Code.NETWORK_CUT if is_cut else Code.NO_LEADER, sentence)
+    may_be_cut = any(member.may_work or member.cut_from for member in members if member.votes)
+    code = Code.VOTERS_DOWN_OR_CUT_OFF if may_be_cut else Code.VOTERS_DOWN
+    return problem(code, sentence, hosts=", ".join(member.name for member in absent))
 
 
-def of_removed(master: "MasterState", others: Iterable["MasterState"]) -> Problem:
+def of_removed(master: MasterState, others: Iterable[MasterState]) -> Problem:
     """Report a removed master. If another master has its name, `remove_hosts` would remove that one."""
     name = master.name
     if any(listed.name == name and listed.node > master.node for other in others for listed in other.listed):
         sentence = f"the master {name} at {master.address} was removed from this cluster, and a new {name} has joined"
-        step = "switch off the old machine, or run `sudo systemctl disable --now tinysns-slave` on it"
-    else:
-        sentence = f"the master {name} was removed from this cluster"
-        step = (
-            f"to delete its service and its data, list {name} under `all: hosts:` but in no group,"
-            f" and run ansible-playbook deploy.yml -e remove_hosts={name}"
-        )
-    return Problem(sentence, step, master.reader)
+        return problem(Code.REPLACED, sentence)
+    return problem(Code.REMOVED, f"the master {name} was removed from this cluster", host=name)
 
 
-def _without_removed(cluster: "ClusterStatus") -> "ClusterStatus":
+def _without_removed(cluster: ClusterState) -> ClusterState:
     """Leave out the removed masters, and the slaves and routers of their hosts."""
     removed = cluster.removed
     hosts = {(m.name, m.address.rpartition(":")[0]) for m in removed}
 
-    def stays(router: "RouterState") -> bool:
+    def stays(router: RouterState) -> bool:
         return (cluster.host_of(router), router.address.rpartition(":")[0]) not in hosts
 
     return replace(
@@ -101,126 +87,152 @@ def _without_removed(cluster: "ClusterStatus") -> "ClusterStatus":
     )
 
 
-def _of_processes(cluster: "ClusterStatus", found: Overview) -> Iterator[Problem]:
+def _of_processes(cluster: ClusterState, found: Overview) -> Iterator[Finding]:
     """Yield each problem before those that it can cause, and none that only repeats another."""
     pairs = [*zip(cluster.masters, cluster.slaves, strict=True)]
 
-    def of_host(name: str, problems: Iterable[Problem]) -> Iterator[Problem]:
-        return (replace(p, host=name, spares_quorum=p.spares_quorum or name in cluster.readers) for p in problems)
+    def of_host(name: str, problems: Iterable[Problem]) -> Iterator[Finding]:
+        return (Finding(one, name in cluster.readers, name) for one in problems)
 
     for master, slave in pairs:
         yield from of_host(master.name or master.address, _of_silence(cluster, master, slave))
     for name in cluster.unreported:
-        step = cluster.advice.start_or_reconnect.format(name)
-        yield from of_host(name, [Problem(f"the master {name} has not reported to any router that answers", step)])
+        yield from of_host(name, [_of_unreported(name, cluster.slave_of_unreported(name))])
     yield from _of_silent_routers(cluster)
-    if cluster.leader is not None:
-        yield from _of_members(cluster, cluster.leader)
+    if (leader := leader_of(cluster)) is not None:
+        yield from _of_members(cluster, leader)
     for master, slave in sorted(pairs, key=lambda pair: (pair[0].lacks_only_a_leader, pair[0].serving)):
+        name = master.name or master.address
+        if master.aside:
+            yield Finding(problem(Code.SLOW, f"the master {name} has stepped aside: {master.problem}"), True, name)
+        elif not master.unreachable:
+            yield from of_host(name, _of_refusal(cluster, found, master))
         if not master.unreachable:
-            problems = *_of_refusal(cluster, found, master), *_of_reports(cluster, master, slave)
-            yield from of_host(master.name or master.address, problems)
+            yield from of_host(name, _of_reports(cluster, master, slave))
 
 
-def _of_silence(cluster: "ClusterStatus", master: "MasterState", slave: "SlaveState") -> Iterator[Problem]:
+def _of_silence(cluster: ClusterState, master: MasterState, slave: SlaveState) -> Iterator[Problem]:
     name = master.name or master.address
-    inspect = cluster.advice.inspect.format(name)
     if not master.unreachable:
         if slave.unreachable:
-            yield Problem(f"the slave {name} does not answer: {slave.unreachable}", inspect)
+            yield problem(Code.PROCESS_SILENT, f"the slave {name} does not answer: {slave.unreachable}")
     elif slave.unreachable and is_connected(cluster, master):
         sentence = f"{name} does not answer here, but a router is connected to it: {master.unreachable}"
-        yield Problem(sentence, _AGAIN + cluster.advice.reach.format(name))
+        yield problem(Code.HOST_OUT_OF_REACH, sentence)
     elif slave.unreachable:
-        yield Problem(f"{name} does not answer: {master.unreachable}", cluster.advice.start.format(name))
+        yield problem(Code.HOST_SILENT, f"{name} does not answer: {master.unreachable}")
+    elif slave.cannot_start_master:
+        yield _of_failed_start(slave)
     else:
-        yield Problem(f"the master {name} does not answer: {master.unreachable}", inspect)
+        yield problem(Code.PROCESS_SILENT, f"the master {name} does not answer: {master.unreachable}")
         if slave.state != "serving":
-            yield Problem(_report_of(slave), inspect)
+            yield _report_of(slave)
 
 
-def _report_of(slave: "SlaveState") -> str:
-    why = f": {slave.master_problem}" if slave.master_problem not in ("", slave.state) else ""
-    return f"the slave {slave.name or slave.address} reports that its master is {slave.shown_state}{why}"
+def _of_unreported(name: str, slave: SlaveState | None) -> Problem:
+    sentence = f"the master {name} has not reported to any router that answers"
+    if slave is None or slave.unreachable:
+        return problem(Code.VOTERS_DOWN_OR_CUT_OFF, sentence, hosts=name)
+    if slave.cannot_start_master:
+        return _of_failed_start(slave)
+    if slave.master_cause is not None and slave.master_cause.code == Code.NO_LEADER:
+        return problem(Code.CONTACT_MISSING, f"{sentence}; {_report_of(slave).sentence}")
+    return problem(Code.PROCESS_SILENT, f"{sentence}; {_report_of(slave).sentence}")
 
 
-def _title(cluster: "ClusterStatus", router: "RouterState") -> str:
+def _of_failed_start(slave: SlaveState) -> Problem:
+    assert slave.master_cause is not None
+    return slave.master_cause.told_as(f"the master {slave.name} cannot start: {slave.master_cause.sentence}")
+
+
+def _report_of(slave: SlaveState) -> Problem:
+    cause = slave.master_cause
+    why = f": {cause.sentence}" if cause and cause.code != Code.STARTING else ""
+    sentence = f"the slave {slave.name or slave.address} reports that its master is {slave.shown_state}{why}"
+    return problem(Code.PROCESS_SILENT, sentence)
+
+
+def _title(cluster: ClusterState, router: RouterState) -> str:
     return f"the {'router' if router in cluster.routers else 'backup router'} {router.address}"
 
 
-def _of_silent_routers(cluster: "ClusterStatus") -> Iterator[Problem]:
+def _of_silent_routers(cluster: ClusterState) -> Iterator[Finding]:
     """Leave out the router of a voter that is off, and the backup router in a silent slave."""
-    slaves = {slave.name for slave in cluster.slaves if slave.unreachable} | {*cluster.unreported}
-    off = slaves - {master.name for master in cluster.masters if not master.unreachable}
+    slaves = {slave.name: slave for slave in (*cluster.slaves, *cluster.unreported_slaves) if not slave.unreachable}
+    silent = {slave.name for slave in cluster.slaves if slave.unreachable} | ({*cluster.unreported} - slaves.keys())
+    off = silent - {master.name for master in cluster.masters if not master.unreachable}
     for router in cluster.all_routers:
-        host = cluster.host_of(router)
-        is_explained = host in (off if router in cluster.routers else slaves) and host not in cluster.readers
-        if router.unreachable and not is_explained:
+        host, is_backup = cluster.host_of(router), router not in cluster.routers
+        is_explained = host in (silent if is_backup else off) and host not in cluster.readers
+        if not router.unreachable or is_explained:
+            continue
+        if is_backup and host in slaves and (cause := slaves[host].backup_router_cause):
+            yield Finding(cause.told_as(f"{_title(cluster, router)} cannot start: {cause.sentence}"), host=host)
+        else:
             sentence = f"{_title(cluster, router)} does not answer: {router.unreachable}"
-            yield Problem(sentence, cluster.advice.inspect.format(host), host=host)
+            yield Finding(problem(Code.PROCESS_SILENT, sentence), host=host)
 
 
-def _of_refusal(cluster: "ClusterStatus", found: Overview, master: "MasterState") -> Iterator[Problem]:
-    name, advice = master.name or master.address, cluster.advice
-    inspect = advice.inspect.format(name)
+def _of_refusal(cluster: ClusterState, found: Overview, master: MasterState) -> Iterator[Problem]:
+    name = master.name or master.address
+    cause = master.cause or Problem(Code.REFUSING, "reason unknown")
     others = [] if master.serving else [member.name for member in members_of(cluster) if name in member.cut_from]
     if master.serving:
-        if master.problem:
-            yield Problem(f"the master {name} refuses posts: {master.problem}", inspect)
-    elif master.aside:
-        step = advice.speed_up.format(name)
-        yield Problem(f"the master {name} has stepped aside: {master.problem}", step, spares_quorum=True)
+        if master.cause:
+            yield cause.told_as(f"the master {name} refuses posts: {cause.sentence}")
     elif not master.lacks_only_a_leader:
-        yield Problem(f"the master {name} does not serve: {master.problem or 'reason unknown'}", inspect)
+        yield cause.told_as(f"the master {name} does not serve: {cause.sentence}")
     elif found.roles[master.name] is Role.CUT_OFF or (others and found.writes is Writes.AWAIT_QUORUM):
-        yield Problem(f"{name} is cut off from {', '.join(others)}", advice.reconnect)
+        yield problem(Code.NETWORK_CUT, f"{name} is cut off from {', '.join(others)}")
     elif found.leader or found.writes is Writes.UNKNOWN:
-        yield Problem(master.problem, _AGAIN + advice.reconnect)
+        yield cause
 
 
-def _of_reports(cluster: "ClusterStatus", master: "MasterState", slave: "SlaveState") -> Iterator[Problem]:
+def _of_reports(cluster: ClusterState, master: MasterState, slave: SlaveState) -> Iterator[Problem]:
     """Yield what routers and the slave lack from a master that answers. A router that is cut off lacks all reports."""
     name = master.name or master.address
-    inspect = cluster.advice.inspect.format(name)
-    for sentence in master.router_problems:
-        yield Problem(f"the master {name} cannot report to a router: {sentence}", inspect)
+    for cause in master.router_causes:
+        yield cause.told_as(f"the master {name} cannot report to a router: {cause.sentence}")
     for router in cluster.all_routers if master.serving else ():
         is_cut_off = any(m.name == router.name and m.lacks_only_a_leader and not m.reader for m in cluster.masters)
         has_reports = any(m.connected and m.address == master.address for m in router.masters)
         if not (router.unreachable or is_cut_off or has_reports):
-            sentence = f"{_title(cluster, router)} has no connection to the master {name}"
-            yield Problem(sentence, _AGAIN + cluster.advice.reconnect)
+            yield problem(Code.CONTACT_MISSING, f"{_title(cluster, router)} has no connection to the master {name}")
     repeats_master = not master.serving and slave.state in ("unwell", "starting")  # starting: until it first serves
     if slave.unreachable or repeats_master:
         return
     if slave.state != "serving":
-        yield Problem(_report_of(slave), inspect)
+        yield replace(_report_of(slave), code=Code.REPORTS_DIFFER)
     elif slave.master_pid != master.pid:
         sentence = f"the slave {name} watches pid {slave.master_pid}, but its master has pid {master.pid}"
-        yield Problem(sentence, _AGAIN + inspect)
+        yield problem(Code.REPORTS_DIFFER, sentence)
 
 
-def _of_members(cluster: "ClusterStatus", leader: "MasterState") -> Iterator[Problem]:
+def _of_members(cluster: ClusterState, leader: MasterState) -> Iterator[Finding]:
     """Compare the members in the leader's log with the settings, and each master's leader with the real one."""
-    listed, finish, inspect = cluster.listed, cluster.advice.finish, cluster.advice.inspect.format
+    listed = cluster.listed
+
+    def differs(name: str, how: str, *, spares_quorum: bool = False) -> Finding:
+        return Finding(problem(Code.MEMBERS_DIFFER, f"the master {name} {how}"), spares_quorum, name)
+
     for m in listed.values() if leader.voters else ():
         if m.node in leader.voters:
             if m.reader:
-                yield Problem(f"the master {m.name} votes, but its settings make it a reader", finish, host=m.name)
+                yield differs(m.name, "votes, but its settings make it a reader")
         elif m.node not in leader.learners:
-            yield Problem(f"the master {m.name} is not a member", finish, m.reader, m.name)
+            yield differs(m.name, "is not a member", spares_quorum=m.reader)
         elif not m.reader:
-            yield Problem(f"the master {m.name} has no vote yet", finish, host=m.name)
+            yield differs(m.name, "has no vote yet")
     # A master of release 0.2.0 lists nobody, so the nodes of masters that do not answer can be unknown.
     nameless = set(leader.voters) - {m.node for m in listed.values()}
     if (count := len(nameless) - sum(m.name not in listed for m in cluster.masters)) > 0:
         sentence = f"only {len(leader.voters) - count} of {len(leader.voters)} voters have reported to the routers"
-        yield Problem(sentence, f"{inspect('the hosts that are not listed')}; if you have removed them, {finish}")
+        yield Finding(problem(Code.VOTERS_UNKNOWN, sentence))
     followed = {(m.leader, m.term) for m in cluster.masters if m.serving and m.name not in cluster.readers}
     if len(followed) > 1:
-        yield Problem("the masters do not agree on the leader", f"{_AGAIN}see the elections in `sns logs`")
+        yield Finding(problem(Code.LEADERS_DIFFER, "the masters do not agree on the leader"))
         return
     for reader in (m for m in cluster.masters if m.serving and m.name in cluster.readers):
         if (reader.leader, reader.term) != (leader.leader, leader.term):
             sentence = f"the reader {reader.name} does not know the leader"
-            yield Problem(sentence, _AGAIN + inspect(reader.name), spares_quorum=True, host=reader.name)
+            yield Finding(problem(Code.REPORTS_DIFFER, sentence), spares_quorum=True, host=reader.name)

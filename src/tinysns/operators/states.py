@@ -1,10 +1,12 @@
-"""The status of each kind of process.
+"""The status of each kind of process, and of all together.
 
 These classes list the fields of `sns status --json`, in its order. The proto files describe them. `unreachable` is the
 reason why a process did not answer. In that case, only `address` and `name` are known.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+
+from tinysns.domain.problems import Code, Problem
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +40,7 @@ class RouterState:
     started_unix_ns: int = 0
     masters: tuple[KnownMaster, ...] = ()
     routers: tuple[str, ...] = ()
+    slaves: dict[str, str] = field(default_factory=dict, hash=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +84,8 @@ class MasterState:
     level: int = 0
     release_level: int = 0
     aside: bool = False
+    cause: Problem | None = None
+    router_causes: tuple[Problem, ...] = ()
 
     @property
     def leads(self) -> bool:
@@ -88,8 +93,8 @@ class MasterState:
 
     @property
     def lacks_only_a_leader(self) -> bool:
-        """Whether it refuses clients for no reason of its own. Masters report their reason only as a sentence."""
-        return self.problem.endswith(("no contact with a leader", "has not found a leader yet"))
+        """Whether it refuses clients for no reason of its own."""
+        return self.cause is not None and self.cause.code == Code.NO_LEADER
 
     def has_removed(self, master: "MasterState") -> bool:
         """Whether the log of this master shows the removal of `master`.
@@ -118,8 +123,91 @@ class SlaveState:
     started_unix_ns: int = 0
     release: str = ""
     master_problem: str = ""
+    master_cause: Problem | None = None
+    backup_router_cause: Problem | None = None
 
     @property
     def shown_state(self) -> str:
         """The state for people. Programs read `state`, so its values stay the same in all releases."""
         return "unhealthy" if self.state == "unwell" else self.state
+
+    @property
+    def cannot_start_master(self) -> bool:
+        """Whether its master has reported a problem before it could listen. The slave may be trying again."""
+        has_problem = self.master_cause is not None and self.master_cause.code != Code.STARTING
+        return has_problem and not self.master_incarnation
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterState:
+    """All processes at about the same moment. `masters` and `slaves` have the same order: by host."""
+
+    routers: tuple[RouterState, ...]
+    masters: tuple[MasterState, ...]
+    slaves: tuple[SlaveState, ...]
+    backup_routers: tuple[RouterState, ...] = ()  # in the order in which clients get them
+    unreported_slaves: tuple[SlaveState, ...] = ()  # of the hosts whose master no router knows
+
+    @property
+    def listed(self) -> dict[str, ListedMaster]:
+        """The masters in the settings, by name. The settings of a master that answers count for that master."""
+        own = {m.name: ListedMaster(m.name, m.node, m.reader) for m in self.masters if not m.unreachable}
+        return {m.name: m for m in self._best_informed.listed} | own
+
+    @property
+    def readers(self) -> tuple[str, ...]:
+        """The names of the masters that do not vote, and are not meant to."""
+        return tuple(m.name for m in self.listed.values() if m.reader and m.node not in self._best_informed.voters)
+
+    @property
+    def unreported(self) -> tuple[str, ...]:
+        """The names of masters in the settings that no router knows."""
+        names = self.listed or [slave.name for slave in self.unreported_slaves]  # routers also have settings
+        return tuple(name for name in sorted(names) if name not in {m.name for m in self.masters})
+
+    @property
+    def removed(self) -> tuple[MasterState, ...]:
+        """The masters that still answer, although the log and the settings of the others have dropped them."""
+        informed = self._best_informed
+        others = (m for m in self.masters if m is not informed and m.node not in {one.node for one in informed.listed})
+        return tuple(filter(informed.has_removed, others))
+
+    @property
+    def voters(self) -> tuple[int, ...]:
+        """The node ids of the voters. A quorum is more than half of them."""
+        return self._best_informed.voters
+
+    @property
+    def spare_voters(self) -> int:
+        """How many more voters can fail before writes stop. It is negative if fewer than a quorum work."""
+        return sum((m.serving or m.aside) and m.node in self.voters for m in self.masters) - (len(self.voters) // 2 + 1)
+
+    @property
+    def _best_informed(self) -> MasterState:
+        answering = (m for m in self.masters if not m.unreachable)
+        newest_leader = max((m for m in self.masters if m.leads), key=lambda m: m.term, default=None)
+        return newest_leader or max(answering, key=lambda m: (m.term, m.applied_index), default=MasterState(""))
+
+    def slave_of_unreported(self, name: str) -> SlaveState | None:
+        """Return the slave of a host in `unreported`, or None if no router has named its address."""
+        return next((slave for slave in self.unreported_slaves if slave.name == name), None)
+
+    def host_of(self, router: RouterState) -> str:
+        """Return the name of a router's host, or its IP address if the name is unknown."""
+        ip = router.address.rpartition(":")[0]
+        names = [m.name for m in self.masters if m.address.startswith(f"{ip}:")]
+        shares_ip = len(names) > 1 or sum(one.address.startswith(f"{ip}:") for one in self.all_routers) > 1
+        if router.name or not shares_ip:
+            return router.name or next(iter(names), ip)
+        # The hosts of a playground share an address. Their routers are in the order of their names.
+        hosts = {one.address: f"h{n}" for n, one in enumerate(self.all_routers, start=1)}
+        is_in_order = all(one.name in ("", hosts[one.address]) for one in self.all_routers)
+        return hosts[router.address] if is_in_order and ip == "127.0.0.1" else ip
+
+    @property
+    def all_routers(self) -> tuple[RouterState, ...]:
+        return *self.routers, *self.backup_routers
+
+    def backup_router_of(self, slave: SlaveState) -> RouterState | None:
+        """Return the backup router in this slave, or None if it has none."""
+        return next((router for router in self.backup_routers if self.host_of(router) == slave.name), None)

@@ -75,7 +75,9 @@ class RemoteCluster:
             )
             for master, slave in zip(status.masters, status.slaves, strict=True)
         }
-        hosts |= {name: Host(name, {MASTER: 0, SLAVE: 0}, name not in status.readers) for name in status.unreported}
+        for name in status.unreported:
+            other = status.slave_of_unreported(name)
+            hosts[name] = Host(name, {MASTER: 0, SLAVE: other.pid if other else 0}, name not in status.readers)
         for router in status.routers:
             if router.name:
                 self._router_hosts[router.address] = router.name

@@ -1,4 +1,4 @@
-"""The reasons why this member refuses clients or should not lead, as sentences for users.
+"""The reasons why this member refuses clients or should not lead. Clients show their sentences to users.
 
 A busy event loop is never the reason. A disk is stalled if a system call of the log thread has not returned, by the
 thread's own record. Contact is lost if the native member has known no leader for two election timeouts. The leader
@@ -14,7 +14,9 @@ from collections.abc import Callable
 from raftnode import Aside, Disk, Health, Node, Status
 
 from tinysns.domain.events import DiskStalled
+from tinysns.domain.problems import Code, Problem
 from tinysns.replication.disk_space import DiskSpace, reserve_bytes
+from tinysns.runtime.access import of_folder
 from tinysns.runtime.settings import MasterSettings
 
 log = logging.getLogger(__name__)
@@ -41,7 +43,8 @@ class Problems:
         self._timer: asyncio.TimerHandle | None = None
         self._fetching = self._lacks_space = False
         self._disk: int = Disk.GOOD
-        self._contact = self._outside() or f"{self._name} has just started and has not found a leader yet"
+        self._contact: Problem | None = self._without_leader("has just started and has not found a leader yet")
+        self._full_disk = of_folder(Code.DISK_FULL, "", settings.data)  # once, because a disk can hang later
         self._aside = ""
         self.stopping = ""
         self.disk = ""
@@ -49,14 +52,26 @@ class Problems:
         self.locked = ""  # set while another process keeps the state locked
 
     @property
-    def refusal(self) -> str:
-        """Why this master refuses clients; empty if it accepts them."""
-        cannot_write = self.disk if self.disk_is_stalled else self.locked
-        return self.stopping or cannot_write or self._contact or self._aside
+    def refusal(self) -> Problem | None:
+        """Why this master refuses clients."""
+        if self.stopping:
+            return Problem(Code.STOPPING, self.stopping)
+        if self.disk_is_stalled:
+            return Problem(Code.DISK_STALLED, self.disk)
+        if self.locked:
+            return Problem(Code.STATE_LOCKED, self.locked)
+        return self._contact or (Problem(Code.SLOW, self._aside) if self._aside else None)
+
+    @property
+    def lack_of_space(self) -> Problem | None:
+        """Why all masters refuse posts, or else why this one refuses writes."""
+        if no_space := self.no_space:
+            return Problem(Code.QUORUM_LACKS_SPACE, no_space)
+        return self._full_disk.told_as(self.disk) if self.is_short else None
 
     @property
     def is_only_aside(self) -> bool:
-        return bool(self._aside) and self.refusal == self._aside and not self.is_short
+        return (refusal := self.refusal) is not None and refusal.code == Code.SLOW and not self.is_short
 
     @property
     def disk_is_stalled(self) -> bool:
@@ -87,12 +102,12 @@ class Problems:
         """
         self._fetching = fetching
         if leader and not fetching:
-            self._contact = ""
+            self._contact = None
             self.close()
         elif self._timer is None and not self._contact:
             self._wait()
         elif fetching and self._contact:
-            self._contact = f"{self._name} is too far behind and is fetching a snapshot"
+            self._contact = self._fetches()
 
     def aside_changed(self, aside: Aside) -> None:
         """Update the refusal after a new decision of the leader."""
@@ -144,18 +159,23 @@ class Problems:
     def _waited(self) -> None:
         self._timer = None
         if self._fetching:
-            self._contact = f"{self._name} is too far behind and is fetching a snapshot"
+            self._contact = self._fetches()
         elif self._node.status().leader:  # the View event is still queued: this event loop was late, not the leader
             self._wait()
         else:
-            self._contact = self._outside() or f"{self._name} has no contact with a leader"
+            self._contact = self._without_leader("has no contact with a leader")
         self._changed()
 
-    def _outside(self) -> str:
-        """Return a sentence if this master was removed or has not been added; empty if it is a member."""
+    def _fetches(self) -> Problem:
+        return Problem(Code.FETCHING_SNAPSHOT, f"{self._name} is too far behind and is fetching a snapshot")
+
+    def _without_leader(self, as_member: str) -> Problem:
+        """Return why this master has no leader. `as_member`: the end of the sentence if it is a member."""
         voters, learners = self._node.members()
         if self._settings.node in voters + learners:
-            return ""
+            return Problem(Code.NO_LEADER, f"{self._name} {as_member}")
         if not voters:
-            return f"{self._name} waits to be added to the cluster; if this lasts, run ansible-playbook deploy.yml"
-        return f"{self._name} was removed from the cluster; see 'Change the hosts' in docs/deploying.md"
+            waits = "waits to be added to the cluster; if this lasts, run ansible-playbook deploy.yml"
+            return Problem(Code.NOT_ADDED, f"{self._name} {waits}")
+        removed = "was removed from the cluster; see 'Change the hosts' in docs/deploying.md"
+        return Problem(Code.REMOVED, f"{self._name} {removed}", {"host": self._name})

@@ -23,6 +23,7 @@ import raftnode
 from tinysns.domain import pace
 from tinysns.domain.events import Elected, FirstCommit
 from tinysns.domain.levels import ALL_NUMBERED, LevelTooLow
+from tinysns.domain.problems import Problem
 from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post, stand_in
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
@@ -137,13 +138,13 @@ class Replica:
 
     async def read_barrier(self) -> None:
         if self._refusal:
-            raise NotServing(self._refusal)
+            raise NotServing(self._refusal.sentence)
         await self._reads.wait()
 
     async def serving(self, *, writes: bool = False) -> None:
         while self._refusal or (writes and self.problem):
             if self._problems.stopping:
-                raise NotServing(self._refusal)
+                raise NotServing(self._problems.stopping)
             await self.next_change()
 
     def add_listener(self, listener: Listener) -> None:
@@ -166,7 +167,14 @@ class Replica:
     @property
     def problem(self) -> str:
         """Why this member refuses clients, or should not be their first choice; empty if it is healthy."""
-        return self._refusal or ("" if self.no_space else self._problems.disk)
+        if self._refusal:
+            return self._refusal.sentence
+        return "" if self.no_space else self._problems.disk
+
+    @property
+    def cause(self) -> Problem | None:
+        """`problem`, or else `no_space`, as data."""
+        return self._refusal or self._problems.lack_of_space
 
     @property
     def is_aside(self) -> bool:
@@ -452,12 +460,12 @@ class Replica:
         self._problems.contact(self.view.leader, bool(self._wanted_index))
         before, self._refusal = self._refusal, self._problems.refusal
         if self._refusal and not before:
-            log.warning("refusing clients: %s", self._refusal)
-            error = NotServing(self._refusal)
+            log.warning("refusing clients: %s", self._refusal.sentence)
+            error = NotServing(self._refusal.sentence)
             self._pending.fail_waiters(error)
             self._reads.fail(error)
             for listener in self._listeners:
-                listener.refusing(self._refusal)
+                listener.refusing(self._refusal.sentence)
         self._notify_change()
 
     def _notify_change(self) -> None:

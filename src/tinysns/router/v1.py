@@ -89,6 +89,7 @@ class RouterService(router_pb2_grpc.RouterServicer):
             master.address = translate(master.address)
             master.state.leader, master.state.slave = translate(master.state.leader), translate(master.state.slave)
         found.routers[:] = map(translate, found.routers)
+        found.slaves.update({member.name: translate(member.slave) for member in self._routing.settings.members})
         return found
 
 

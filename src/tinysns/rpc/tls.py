@@ -14,6 +14,7 @@ from typing import Any
 
 import grpc
 
+from tinysns.domain.problems import Code, problem
 from tinysns.rpc.channels import RARE_PINGS, Opener, Options, open_channel
 from tinysns.runtime.errors import CannotStart
 from tinysns.runtime.settings import Member, Tls
@@ -109,6 +110,5 @@ def _read(tls: Tls) -> tuple[bytes, bytes, bytes]:
         checked.load_cert_chain(tls.certificate, tls.key)
         return tls.ca.read_bytes(), tls.key.read_bytes(), tls.certificate.read_bytes()
     except (OSError, ssl.SSLError) as e:
-        raise CannotStart(
-            f"{tls.ca} and {tls.certificate} cannot be used for TLS ({e}); run ansible-playbook deploy.yml"
-        ) from e
+        sentence = f"{tls.ca} and {tls.certificate} cannot be used for TLS ({e})"
+        raise CannotStart(problem(Code.CERTIFICATES_UNUSABLE, sentence)) from e

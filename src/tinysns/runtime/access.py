@@ -1,4 +1,4 @@
-"""Explain in one sentence why the operating system refuses a file or an address, and what to do."""
+"""Find out why the operating system refuses a file or an address."""
 
 import errno
 import os
@@ -7,49 +7,51 @@ import shlex
 import socket
 from pathlib import Path
 
+from tinysns.domain.problems import Code, Problem, problem
 
-def no_access(error: OSError) -> str:
-    """Return the path, the system's reason and a remedy as one sentence.
+_CODES = {
+    errno.EACCES: Code.PERMISSION_DENIED,
+    errno.EPERM: Code.PERMISSION_DENIED,
+    errno.EROFS: Code.DISK_READ_ONLY,
+    errno.ENOSPC: Code.DISK_FULL,
+    errno.EDQUOT: Code.DISK_FULL,
+    errno.EMFILE: Code.FILE_LIMIT,
+    errno.ENFILE: Code.FILE_LIMIT,
+}
 
-    Return an empty string if the error names no file, or one that does not exist.
-    """
-    if error.filename is None or error.errno in (None, errno.ENOENT):
-        return ""
+
+def no_access(error: OSError) -> Problem | None:
+    """Return None if the error names no file, or one that does not exist."""
+    if error.filename is None or error.errno is None or error.errno == errno.ENOENT:
+        return None
     path = Path(os.fsdecode(error.filename))
-    return f"cannot access {path}: {os.strerror(error.errno)}; {_remedy(error.errno, path)}"
+    sentence = f"cannot access {path}: {os.strerror(error.errno)}"
+    return of_folder(_CODES.get(error.errno, Code.DISK_ERROR), sentence, path if os.path.isdir(path) else path.parent)
 
 
-def no_port(address: str) -> str:
-    """Return why a server has failed to listen on "IP:port", and a remedy, as one sentence."""
+def of_folder(code: Code, sentence: str, folder: Path) -> Problem:
+    """Return a problem with the fields for commands on this folder and its disk."""
+    real = Path(os.path.realpath(folder))  # `chown -R` follows no link, and the disk is that of the target
+    mount = next((path for path in (real, *real.parents) if os.path.ismount(path)), real)
+    return problem(code, sentence, folder=shlex.quote(str(real)), mount=shlex.quote(str(mount)), user=user_name())
+
+
+def no_port(address: str) -> Problem:
+    """Return why a server has failed to listen on "IP:port"."""
     ip, _, port = address.rpartition(":")
-    why = no_address(ip) or f"another process uses that port; end what `sudo ss -ltnp sport = :{port}` lists"
-    return f"cannot listen on {address}: {why}"
+    why = no_address(ip) or problem(Code.PORT_TAKEN, "another process uses that port", port=port)
+    return why.told_as(f"cannot listen on {address}: {why.sentence}")
 
 
-def no_address(ip: str) -> str:
-    """Return a sentence with a remedy if this host lacks the IP address, or else an empty string."""
+def no_address(ip: str) -> Problem | None:
+    """Return a problem if this host lacks the IP address."""
     try:
         with socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET, socket.SOCK_DGRAM) as probe:
             probe.bind((ip.strip("[]"), 0))
     except OSError as e:
         if e.errno in (errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT):
-            return f"this host lacks the address {ip}; see `ip -brief address`, and add it or change service_ip"
-    return ""
-
-
-def _remedy(number: int, path: Path) -> str:
-    folder = path if os.path.isdir(path) else path.parent
-    match number:
-        case errno.EACCES | errno.EPERM:
-            quoted = shlex.quote(str(folder))
-            return f"run `chown -R {user_name()}: {quoted}` and `chmod -R u+rwX {quoted}`"
-        case errno.EROFS:
-            return f"run `mount -o remount,rw {shlex.quote(str(_mount_point(folder)))}`, and see `dmesg` if that fails"
-        case errno.ENOSPC | errno.EDQUOT:
-            return "make room on that disk"
-        case errno.EMFILE | errno.ENFILE:
-            return "raise the limit of open files (LimitNOFILE= of the unit)"
-    return "check that disk, and see `dmesg`"
+            return problem(Code.ADDRESS_MISSING, f"this host lacks the address {ip}")
+    return None
 
 
 def user_name() -> str:
@@ -58,7 +60,3 @@ def user_name() -> str:
         return pwd.getpwuid(os.geteuid()).pw_name
     except KeyError:
         return str(os.geteuid())
-
-
-def _mount_point(folder: Path) -> Path:
-    return next((path for path in (folder, *folder.parents) if os.path.ismount(path)), folder)

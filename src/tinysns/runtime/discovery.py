@@ -8,10 +8,12 @@ import os
 import sys
 import tomllib
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
 from tinysns.domain.addresses import BadAddress, router_list
+from tinysns.domain.advice import Place
 from tinysns.runtime.text_files import read_certificates, read_text
 
 _DEPLOYED = Path("/etc/tinysns/client.toml")
@@ -54,6 +56,15 @@ def endpoints(config: Path, option: str, given: Sequence[str] = ()) -> Endpoints
     if ca := os.environ.get("SNS_CA"):
         return Endpoints(routers, _checked_ca(Path(ca)))
     return Endpoints(routers, written.ca if written and set(routers) <= set(written.routers) else None)
+
+
+def place_in(config: Path, routers: Sequence[str] = ()) -> Place | None:
+    """Return the place that this client.toml names. Return None if it names none, or lacks one of these routers."""
+    with suppress(OSError, ValueError, KeyError, TypeError):  # `endpoints` reports a file that cannot be used
+        read = tomllib.loads(read_text(config))
+        if set(routers) <= set(router_list(read["routers"])):
+            return Place(read["place"])
+    return None
 
 
 def playground_link() -> Path:

@@ -7,17 +7,22 @@ also holds if systemd cannot set one up. But a killed process must be back at on
 few marks in its runtime folder. After each exit, the unit deletes one mark, and skips the pause for it.
 Masters leave no marks: their slaves have a back-off.
 
-The reason is in a plain file, so that reading it needs no library and no root. If Python itself cannot run, the unit
-writes the same file from a shell.
+Reading the reason needs no library and no root. NAME.failure has it as text, and NAME.problem as data. If Python itself
+cannot run, the unit writes only NAME.failure, from a shell.
 """
 
 import contextlib
+import json
 import os
 import sys
 from collections.abc import Callable
+from dataclasses import asdict
 from pathlib import Path
+from typing import NamedTuple
 
+from tinysns.domain.problems import Code, Problem, problem
 from tinysns.runtime import systemd
+from tinysns.runtime.errors import CannotStart
 
 EXIT_USAGE = 2
 QUICK_RESTARTS = 5  # more than one, because the next processes may be killed while they start
@@ -25,10 +30,18 @@ MASTER_VARIABLE = "TINYSNS_SLAVE_RUNTIME"  # gives a master its runtime folder, 
 UNIT_VARIABLE = "RUNTIME_DIRECTORY"
 
 
-def cannot_start(name: str, why: object) -> int:
-    """Report the reason, and return the exit status. `why` is a sentence that tells the operator what to do."""
+class Reason(NamedTuple):
+    """Why the last start of a process has failed."""
+
+    text: str = ""  # with the remedy; empty: no start has failed
+    problem: Problem | None = None  # None if a shell or an earlier release has written the text
+
+
+def cannot_start(name: str, why: CannotStart) -> int:
+    """Report the reason, and return the exit status."""
     if folder := os.environ.get(UNIT_VARIABLE) or os.environ.get(MASTER_VARIABLE):
-        _write_reason(_failure(Path(folder), name), str(why))
+        _write(_data(Path(folder), name), json.dumps({"text": str(why), "problem": asdict(why.problem)}))
+        _write(_failure(Path(folder), name), str(why))
     print(f"{name}: {why}", file=sys.stderr, flush=True)
     systemd.notify(f"STATUS={why}")
     return EXIT_USAGE
@@ -39,17 +52,17 @@ def run_release(name: str, serve: Callable[[], int]) -> int:
     try:
         return serve()
     except ImportError as e:
-        return cannot_start(name, no_library(e))
+        return cannot_start(name, CannotStart(no_library(e)))
 
 
-def no_library(error: ImportError) -> str:
+def no_library(error: ImportError) -> Problem:
     """Explain a library that cannot be loaded. Usually, an upgrade of the system has replaced Python."""
     python = f"{sys.executable} (Python {sys.version_info.major}.{sys.version_info.minor})"
     first_line = str(error).partition("\n")[0]
     if error.path and error.path.endswith(".so"):  # Python has found the file, so the system has refused it
-        step = f"if `findmnt -T {Path(error.path).parent}` shows noexec, remount with exec"
-        return f"the system cannot load a library: {first_line}; {step}, or else run ansible-playbook deploy.yml"
-    return f"this release is damaged, or does not fit {python}: {first_line}; run ansible-playbook deploy.yml"
+        sentence = f"the system cannot load a library: {first_line}"
+        return problem(Code.LIBRARY_REFUSED, sentence, folder=Path(error.path).parent)
+    return problem(Code.RELEASE_DAMAGED, f"this release is damaged, or does not fit {python}: {first_line}")
 
 
 def started(name: str) -> None:
@@ -70,27 +83,36 @@ def restarts_quickly(folder: Path) -> bool:
     return any(folder.glob("quick-restart.*"))
 
 
-def reason(folder: Path, name: str) -> str:
-    """Return why the last start of this process has failed, or an empty string."""
+def reason(folder: Path, name: str) -> Reason:
     try:
         text = _failure(folder, name).read_text(encoding="utf-8", errors="replace")
     except OSError:
-        return ""
-    return text.strip().removeprefix("sns: ")  # if Python cannot start, the unit writes the error of `sns` there
+        return Reason()
+    text = text.strip().removeprefix("sns: ")  # if Python cannot start, the unit writes the error of `sns` there
+    with contextlib.suppress(OSError, ValueError, TypeError, KeyError):  # there is no data
+        data = json.loads(_data(folder, name).read_bytes())
+        if data["text"].strip() == text:  # otherwise, the data is that of an earlier failure
+            return Reason(text, Problem(**data["problem"]))
+    return Reason(text)
 
 
 def delete_reason(folder: Path, name: str) -> None:
-    with contextlib.suppress(OSError):  # there is none
-        _failure(folder, name).unlink()
+    for path in (_failure(folder, name), _data(folder, name)):
+        with contextlib.suppress(OSError):  # there is none
+            path.unlink()
 
 
 def _failure(folder: Path, name: str) -> Path:
     return folder / f"{name}.failure"
 
 
-def _write_reason(path: Path, why: str) -> None:
+def _data(folder: Path, name: str) -> Path:
+    return folder / f"{name}.problem"
+
+
+def _write(path: Path, line: str) -> None:
     with contextlib.suppress(OSError):  # the journal also has the reason
         draft = path.with_suffix(".new")
-        draft.write_text(f"{why}\n", encoding="utf-8", errors="backslashreplace")
+        draft.write_text(f"{line}\n", encoding="utf-8", errors="backslashreplace")
         draft.chmod(0o644)  # `sns why` needs no root
         draft.replace(path)

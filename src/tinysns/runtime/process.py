@@ -77,12 +77,12 @@ def run(name: str, main: Callable[[Process], Awaitable[None]]) -> int:
     try:
         uvloop.run(supervised())
     except CannotStart as e:
-        return cannot_start(name, str(e))
+        return cannot_start(name, e)
     except ImportError:
         raise  # see failed_starts.run_release
     except Exception as e:  # log every error, because `sns why` reads the recent log
         if isinstance(e, OSError) and (why := no_access(e)):
-            return cannot_start(name, why)
+            return cannot_start(name, CannotStart(why))
         log.critical("ending at once: %r", e, exc_info=e)
         return EXIT_CRASH
     return 0

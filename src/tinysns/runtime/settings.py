@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from tinysns.domain.problems import Code, problem
 from tinysns.runtime.errors import CannotStart
 from tinysns.runtime.text_files import read_text
 
@@ -24,7 +25,10 @@ _NATIVE_ELECTION_MS = 400.0  # the default in native/member/src/timing.rs; a tes
 
 
 class SettingsError(CannotStart):
-    """The file cannot be used. str() is a sentence that says what to change."""
+    """The file cannot be used."""
+
+    def __init__(self, sentence: str) -> None:
+        super().__init__(problem(Code.SETTINGS_UNUSABLE, sentence))
 
 
 class Member(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -213,7 +217,7 @@ def load(path: Path, kind: type[T]) -> T:
     try:
         return msgspec.convert(tomllib.loads(read_text(path)), kind, dec_hook=_path)
     except OSError as e:
-        raise SettingsError(f"cannot read {path}: {e.strerror}; it is written by ansible-playbook deploy.yml") from e
+        raise SettingsError(f"cannot read {path}: {e.strerror}") from e
     except tomllib.TOMLDecodeError as e:
         raise SettingsError(f"{path} is not TOML: {e}") from e
     except msgspec.ValidationError as e:

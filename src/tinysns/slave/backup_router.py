@@ -15,6 +15,7 @@ from collections.abc import Iterable
 
 from msgspec.structs import asdict
 
+from tinysns.domain.problems import Problem
 from tinysns.router.server import RoutingServer
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.process import CannotStart
@@ -37,7 +38,8 @@ class BackupRouter:
             **asdict(settings),
         )
         self._server: RoutingServer | None = None  # None while it is closed
-        self._problem = ""
+        self.problem: Problem | None = None
+        """Why it does not run."""
         self._closing = False
         self._wake = asyncio.Event()  # it has failed, or must close
         self._closed = asyncio.Event()
@@ -69,18 +71,18 @@ class BackupRouter:
             server = RoutingServer(self._settings, lambda _: self._wake.set())  # `Tasks` has logged the error
             try:
                 await server.start()
-                self._problem = ""
+                self.problem = None
                 self._server = server
                 await self._wake.wait()
             finally:
                 self._server = None
                 await server.stop()
         except CannotStart as e:
-            self._log_problem(str(e))
+            self._log_problem(e)
         except Exception as e:  # no error here may stop the watch over the master
-            self._log_problem(repr(e), e)
+            self._log_problem(CannotStart(repr(e)), e)
 
-    def _log_problem(self, problem: str, bug: Exception | None = None) -> None:
-        if problem != self._problem:
-            log.error("there is no backup router on this host: %s", problem, exc_info=bug)
-        self._problem = problem
+    def _log_problem(self, why: CannotStart, bug: Exception | None = None) -> None:
+        if why.problem != self.problem:
+            log.error("there is no backup router on this host: %s", why, exc_info=bug)
+        self.problem = why.problem

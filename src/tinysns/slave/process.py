@@ -16,8 +16,10 @@ from google.protobuf.message import DecodeError
 
 from tinysns import __version__
 from tinysns.domain import pace
+from tinysns.domain.problems import Code, problem
 from tinysns.domain.supervision import Rules
 from tinysns.rpc.failures import AnyContext
+from tinysns.rpc.problems import encode_problem
 from tinysns.rpc.server import Server
 from tinysns.runtime import failed_starts, metrics, recent_log, systemd
 from tinysns.runtime.access import no_access
@@ -45,7 +47,7 @@ async def run_slave(config: Path, process: Process) -> None:
     if settings.backup_router is not None:
         backup_router = BackupRouter(settings, settings.backup_router)
     server = Server(hosts=addresses_in(settings))
-    slave_pb2_grpc.add_SlaveServicer_to_server(SlaveService(settings, watcher), server.handlers)
+    slave_pb2_grpc.add_SlaveServicer_to_server(SlaveService(settings, watcher, backup_router), server.handlers)
 
     def figures() -> Iterator[Figure]:
         watch = watcher.watch
@@ -88,9 +90,11 @@ async def _listen(server: Server, settings: SlaveSettings, watcher: Watcher) -> 
     runtime = settings.runtime
     local = runtime / SOCKET_NAME
     if not runtime.is_dir():
-        raise CannotStart(f"the runtime folder {runtime} does not exist; systemd creates it (RuntimeDirectory=)")
+        sentence = f"the runtime folder {runtime} does not exist, which systemd creates (RuntimeDirectory=)"
+        raise CannotStart(problem(Code.START_FAILED, sentence))
     if _has_listener(local):
-        raise CannotStart(f"another slave runs on this host already: it listens on {local}")
+        sentence = f"another slave runs on this host already: it listens on {local}"
+        raise CannotStart(problem(Code.ALREADY_RUNNING, sentence))
     name = slave_pb2.DESCRIPTOR.services_by_name["Slave"].full_name
     try:
         # Take the port first. Only one slave can have it, so a remaining socket is stale and can be replaced.
@@ -99,9 +103,8 @@ async def _listen(server: Server, settings: SlaveSettings, watcher: Watcher) -> 
         (runtime / MARK_NAME).unlink(missing_ok=True)
         recent_log.keep(runtime, "slave")
     except OSError as e:
-        raise CannotStart(
-            no_access(e) or f"cannot use the runtime folder {runtime}: {e.strerror}; check its owner"
-        ) from e
+        unknown = problem(Code.START_FAILED, f"cannot use the runtime folder {runtime}: {e.strerror}")
+        raise CannotStart(no_access(e) or unknown) from e
 
 
 def _receive_heartbeats(path: Path, watcher: Watcher) -> None:
@@ -133,8 +136,9 @@ def _has_listener(path: Path) -> bool:
 class SlaveService(slave_pb2_grpc.SlaveServicer):
     """The handlers of tinysns.v1.Slave: status, recent log and tests of ports, for operators."""
 
-    def __init__(self, settings: SlaveSettings, watcher: Watcher) -> None:
+    def __init__(self, settings: SlaveSettings, watcher: Watcher, backup_router: BackupRouter | None) -> None:
         self._settings, self._started_unix_ns, self._watcher = settings, time.time_ns(), watcher
+        self._backup_router = backup_router
 
     async def GetDiary(self, request: slave_pb2.DiaryRequest, context: AnyContext) -> slave_pb2.Diary:
         entries = await asyncio.to_thread(recent_log.read, self._settings.runtime)
@@ -158,5 +162,7 @@ class SlaveService(slave_pb2_grpc.SlaveServicer):
             next_start_in_seconds=self._watcher.next_start_in_seconds,
             started_unix_ns=self._started_unix_ns,
             release=__version__,
-            master_problem=self._watcher.problem,
+            master_problem=self._watcher.reason.text,
+            master_cause=encode_problem(self._watcher.reason.problem),
+            backup_router_cause=encode_problem(self._backup_router.problem if self._backup_router else None),
         )

@@ -93,7 +93,7 @@ def _log_slave_exit(runtime: Path) -> None:
         pid=int(os.environ.get("MAINPID") or 0),
         status=int(status) if exited else None,
         signal="" if exited else f"SIG{status}",
-        why=failed_starts.reason(runtime, "slave") if status == str(USAGE_STATUS) else "",
+        why=failed_starts.reason(runtime, "slave").text if status == str(USAGE_STATUS) else "",
     )
     print(f"WARNING slave {__name__}: {ended}", file=sys.stderr)  # the journal keeps it after a reboot
     with contextlib.suppress(OSError):  # no runtime folder: there is no recent log

@@ -15,8 +15,12 @@ from msgspec import structs
 from tinysns.domain import supervision as rules
 from tinysns.domain.back_off import USAGE_STATUS
 from tinysns.domain.events import Ended
+from tinysns.domain.problems import Code
+from tinysns.rpc.problems import decode_problem
 from tinysns.runtime import failed_starts, pidlock, systemd
 from tinysns.runtime.access import no_access
+from tinysns.runtime.errors import CannotStart
+from tinysns.runtime.failed_starts import Reason
 from tinysns.runtime.pidfd import open_process
 from tinysns.runtime.tasks import Tasks
 from tinysns.slave import child
@@ -39,7 +43,7 @@ class Watcher:
         self._limits, self._command, self._runtime = limits, tuple(command), runtime
         self._tasks = tasks
         self._child: child.Child | None = None
-        self._last_report = (0, "")  # (pid, problem) of the last heartbeat; pid 0: of a failed start
+        self._last_report = (0, Reason())  # the pid and the problem of the last heartbeat; pid 0: of a failed start
         self._timer: asyncio.TimerHandle | None = None
 
     def tick(self) -> None:
@@ -54,17 +58,19 @@ class Watcher:
         """Process a heartbeat of the master."""
         now = time.monotonic()
         self._feed(rules.Heartbeat(now, beat.pid, beat.incarnation, beat.serving, beat.stuck_seconds))
-        if beat.pid == self.watch.pid:
-            self._last_report = (beat.pid, beat.problem)
+        reported = Reason(beat.problem, decode_problem(beat.cause))
+        is_next_try = self._last_report[0] == 0 and self._last_report[1].text and beat.cause.code == Code.STARTING
+        if beat.pid == self.watch.pid and not is_next_try:
+            self._last_report = (beat.pid, reported)
 
     @property
-    def problem(self) -> str:
-        """Why the master does not serve, as it reported; empty if it reported nothing.
+    def reason(self) -> Reason:
+        """Why the master does not serve, as it reported.
 
-        The reason of a failed start remains until the next master sends a heartbeat.
+        The reason of a failed start remains until the next master has started, or has ended in another way.
         """
-        pid, problem = self._last_report
-        return problem if pid in (0, self.watch.pid) else ""
+        pid, reason = self._last_report
+        return reason if pid in (0, self.watch.pid) else Reason()
 
     @property
     def next_start_in_seconds(self) -> float:
@@ -112,9 +118,9 @@ class Watcher:
             found = await asyncio.to_thread(pidlock.claim_or_find, self._runtime / LOCK_NAME, FIND_SECONDS)
             event = self._spawn_or_adopt(found)
         except (OSError, pidlock.HolderUnknown) as e:
-            why = (no_access(e) if isinstance(e, OSError) else "") or str(e)
-            self._last_report = 0, why
-            event = rules.StartFailed(time.monotonic(), why)
+            why = CannotStart((no_access(e) if isinstance(e, OSError) else None) or str(e))
+            self._last_report = 0, Reason(str(why), why.problem)
+            event = rules.StartFailed(time.monotonic(), str(why))
         self._feed(event)
         self.begun.set()
 
@@ -127,7 +133,7 @@ class Watcher:
         return rules.Spawned(time.monotonic(), process.pid)
 
     def _ended(self, ended: Ended) -> None:
-        if ended.status == USAGE_STATUS:
-            ended = structs.replace(ended, why=failed_starts.reason(self._runtime, "master"))
-            self._last_report = 0, ended.why
+        reason = failed_starts.reason(self._runtime, "master") if ended.status == USAGE_STATUS else Reason()
+        self._last_report = 0, reason
+        ended = structs.replace(ended, why=reason.text)
         self._feed(rules.Exited(time.monotonic(), ended))

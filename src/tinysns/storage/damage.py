@@ -9,18 +9,18 @@ import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
 
+from tinysns.domain.advice import DISK_FIRST
 from tinysns.storage.schema import StateError
 
-DISK_FIRST = "if `sudo dmesg` shows read errors, repair the disk first. Otherwise,"
 _REBUILD = "rebuild this member from the others"
 
 
 class Unreadable(StateError):
-    """A file is damaged, or its disk fails. `problem` is the message without the remedy."""
+    """A file is damaged, or its disk fails."""
 
     def __init__(self, path: Path, found: str, remedy: str = _REBUILD) -> None:
-        self.problem = f"{path} is damaged or its disk cannot read it ({' '.join(found.split())})"
-        super().__init__(f"{self.problem}; {DISK_FIRST} {remedy}")
+        problem = f"{path} is damaged or its disk cannot read it ({' '.join(found.split())})"
+        super().__init__(problem, f"{DISK_FIRST} {remedy}")
 
 
 def damage_of(error: sqlite3.Error, path: Path, remedy: str = _REBUILD) -> Unreadable | None:

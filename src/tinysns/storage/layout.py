@@ -43,7 +43,7 @@ def database_in_force(folder: Path) -> Path | None:
     if not name or "/" in name or len(name) > _MAX_NAME_CHARACTERS or not database.is_file():
         shown = repr(name[:_SHOWN_CHARACTERS]) + ("..." if len(name) > _SHOWN_CHARACTERS else "")
         raise StateError(
-            f"{folder / _POINTER} names {shown}, which holds no state; rebuild this member from the others"
+            f"{folder / _POINTER} names {shown}, which holds no state", "rebuild this member from the others"
         )
     return database
 

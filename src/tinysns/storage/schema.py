@@ -119,6 +119,10 @@ PRAGMA user_version = {levels.NEWEST};
 class StateError(Exception):
     """The state on disk cannot be used. str() is a sentence that says why, and what to do."""
 
+    def __init__(self, problem: str, remedy: str = "") -> None:
+        self.problem = problem
+        super().__init__(f"{problem}; {remedy}" if remedy else problem)
+
 
 class StateLocked(StateError):
     """Another process holds a lock on the state. Try again: the lock may be released.
@@ -129,8 +133,8 @@ class StateLocked(StateError):
     def __init__(self, database: Path, by: str) -> None:
         self.by = by
         super().__init__(
-            f"{by or 'another process'} holds a lock on the state, {database}, which blocks all writes;"
-            " end that process or its transaction, and use `sqlite3 -readonly`"
+            f"{by or 'another process'} holds a lock on the state, {database}, which blocks all writes",
+            "end that process or its transaction, and use `sqlite3 -readonly`",
         )
 
 
@@ -181,7 +185,7 @@ def check_belongs(database: sqlite3.Connection, cluster_id: str) -> None:
     found = read_cluster_id(database)
     if found != cluster_id:
         raise ForeignState(
-            f"the state belongs to cluster {found}, not to {cluster_id}; point this master to its own data folder"
+            f"the state belongs to cluster {found}, not to {cluster_id}", "point this master to its own data folder"
         )
 
 
@@ -191,12 +195,12 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
     version = _number(database, "PRAGMA user_version")
     if application != _APPLICATION_ID:
         raise UnknownSchema(
-            "the file is not a state of Tiny SNS; restore the state or rebuild this member from the others"
+            "the file is not a state of Tiny SNS", "restore the state or rebuild this member from the others"
         )
     if not _FIRST_VERSION <= version <= levels.NEWEST:
         raise UnknownSchema(
-            f"the state has schema version {version}, but this release supports at most {levels.NEWEST};"
-            " run the release that wrote it"
+            f"the state has schema version {version}, but this release supports at most {levels.NEWEST}",
+            "run the release that wrote it",
         )
     (found,) = database.execute("SELECT cluster_id FROM meta").fetchone()
     return str(found)

@@ -79,7 +79,7 @@ class StateMachine:
         self._switching = threading.Lock()
         database = database_in_force(folder)
         if database is None:
-            raise StateError(f"there is no state in {folder}; deploy this master first, or restore its data folder")
+            raise StateError(f"there is no state in {folder}", "deploy this master first, or restore its data folder")
         with translate_locks(database), checked_log(database), translate_damage(database):
             remove_leftovers(folder)
             self._use(Database(database, cluster_id))

@@ -22,31 +22,32 @@ _runtime_version.ValidateProtobufRuntimeVersion(
 _sym_db = _symbol_database.Default()
 
 
+from tinysns.wire.v1 import problem_pb2 as tinysns_dot_wire_dot_v1_dot_problem__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1btinysns/wire/v1/slave.proto\x12\ntinysns.v1\"f\n\tHeartbeat\x12\x0b\n\x03pid\x18\x01 \x01(\r\x12\x13\n\x0bincarnation\x18\x02 \x01(\x04\x12\x0f\n\x07serving\x18\x03 \x01(\x08\x12\x0f\n\x07problem\x18\x04 \x01(\t\x12\x15\n\rstuck_seconds\x18\x05 \x01(\x01\"\x14\n\x12SlaveStatusRequest\"\xfe\x01\n\x0bSlaveStatus\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0b\n\x03pid\x18\x02 \x01(\r\x12\r\n\x05state\x18\x03 \x01(\t\x12\x12\n\nmaster_pid\x18\x04 \x01(\r\x12\x1a\n\x12master_incarnation\x18\x05 \x01(\x04\x12\x0f\n\x07\x61\x64opted\x18\x06 \x01(\x08\x12\x10\n\x08restarts\x18\x07 \x01(\r\x12\x11\n\tlast_exit\x18\x08 \x01(\t\x12\x1d\n\x15next_start_in_seconds\x18\t \x01(\x01\x12\x17\n\x0fstarted_unix_ns\x18\n \x01(\x04\x12\x0f\n\x07release\x18\x0b \x01(\t\x12\x16\n\x0emaster_problem\x18\x0c \x01(\t\"\x0e\n\x0c\x44iaryRequest\"0\n\x05\x44iary\x12\'\n\x07\x65ntries\x18\x01 \x03(\x0b\x32\x16.tinysns.v1.DiaryEntry\"n\n\nDiaryEntry\x12\n\n\x02\x61t\x18\x01 \x01(\x01\x12\x0c\n\x04kind\x18\x02 \x01(\t\x12\x0b\n\x03pid\x18\x03 \x01(\r\x12\r\n\x05level\x18\x04 \x01(\t\x12\x0c\n\x04text\x18\x05 \x01(\t\x12\x0e\n\x06leader\x18\x06 \x01(\t\x12\x0c\n\x04term\x18\x07 \x01(\x04\"$\n\x0f\x43\x61llBackRequest\x12\x11\n\taddresses\x18\x01 \x03(\t\"\x1f\n\rCallBackReply\x12\x0e\n\x06\x63losed\x18\x01 \x03(\t2\xca\x01\n\x05Slave\x12\x44\n\tGetStatus\x12\x1e.tinysns.v1.SlaveStatusRequest\x1a\x17.tinysns.v1.SlaveStatus\x12\x37\n\x08GetDiary\x12\x18.tinysns.v1.DiaryRequest\x1a\x11.tinysns.v1.Diary\x12\x42\n\x08\x43\x61llBack\x12\x1b.tinysns.v1.CallBackRequest\x1a\x19.tinysns.v1.CallBackReplyb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1btinysns/wire/v1/slave.proto\x12\ntinysns.v1\x1a\x1dtinysns/wire/v1/problem.proto\"\x8a\x01\n\tHeartbeat\x12\x0b\n\x03pid\x18\x01 \x01(\r\x12\x13\n\x0bincarnation\x18\x02 \x01(\x04\x12\x0f\n\x07serving\x18\x03 \x01(\x08\x12\x0f\n\x07problem\x18\x04 \x01(\t\x12\x15\n\rstuck_seconds\x18\x05 \x01(\x01\x12\"\n\x05\x63\x61use\x18\x06 \x01(\x0b\x32\x13.tinysns.v1.Problem\"\x14\n\x12SlaveStatusRequest\"\xdb\x02\n\x0bSlaveStatus\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0b\n\x03pid\x18\x02 \x01(\r\x12\r\n\x05state\x18\x03 \x01(\t\x12\x12\n\nmaster_pid\x18\x04 \x01(\r\x12\x1a\n\x12master_incarnation\x18\x05 \x01(\x04\x12\x0f\n\x07\x61\x64opted\x18\x06 \x01(\x08\x12\x10\n\x08restarts\x18\x07 \x01(\r\x12\x11\n\tlast_exit\x18\x08 \x01(\t\x12\x1d\n\x15next_start_in_seconds\x18\t \x01(\x01\x12\x17\n\x0fstarted_unix_ns\x18\n \x01(\x04\x12\x0f\n\x07release\x18\x0b \x01(\t\x12\x16\n\x0emaster_problem\x18\x0c \x01(\t\x12)\n\x0cmaster_cause\x18\r \x01(\x0b\x32\x13.tinysns.v1.Problem\x12\x30\n\x13\x62\x61\x63kup_router_cause\x18\x0e \x01(\x0b\x32\x13.tinysns.v1.Problem\"\x0e\n\x0c\x44iaryRequest\"0\n\x05\x44iary\x12\'\n\x07\x65ntries\x18\x01 \x03(\x0b\x32\x16.tinysns.v1.DiaryEntry\"n\n\nDiaryEntry\x12\n\n\x02\x61t\x18\x01 \x01(\x01\x12\x0c\n\x04kind\x18\x02 \x01(\t\x12\x0b\n\x03pid\x18\x03 \x01(\r\x12\r\n\x05level\x18\x04 \x01(\t\x12\x0c\n\x04text\x18\x05 \x01(\t\x12\x0e\n\x06leader\x18\x06 \x01(\t\x12\x0c\n\x04term\x18\x07 \x01(\x04\"$\n\x0f\x43\x61llBackRequest\x12\x11\n\taddresses\x18\x01 \x03(\t\"\x1f\n\rCallBackReply\x12\x0e\n\x06\x63losed\x18\x01 \x03(\t2\xca\x01\n\x05Slave\x12\x44\n\tGetStatus\x12\x1e.tinysns.v1.SlaveStatusRequest\x1a\x17.tinysns.v1.SlaveStatus\x12\x37\n\x08GetDiary\x12\x18.tinysns.v1.DiaryRequest\x1a\x11.tinysns.v1.Diary\x12\x42\n\x08\x43\x61llBack\x12\x1b.tinysns.v1.CallBackRequest\x1a\x19.tinysns.v1.CallBackReplyb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'tinysns.wire.v1.slave_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_HEARTBEAT']._serialized_start=43
-  _globals['_HEARTBEAT']._serialized_end=145
-  _globals['_SLAVESTATUSREQUEST']._serialized_start=147
-  _globals['_SLAVESTATUSREQUEST']._serialized_end=167
-  _globals['_SLAVESTATUS']._serialized_start=170
-  _globals['_SLAVESTATUS']._serialized_end=424
-  _globals['_DIARYREQUEST']._serialized_start=426
-  _globals['_DIARYREQUEST']._serialized_end=440
-  _globals['_DIARY']._serialized_start=442
-  _globals['_DIARY']._serialized_end=490
-  _globals['_DIARYENTRY']._serialized_start=492
-  _globals['_DIARYENTRY']._serialized_end=602
-  _globals['_CALLBACKREQUEST']._serialized_start=604
-  _globals['_CALLBACKREQUEST']._serialized_end=640
-  _globals['_CALLBACKREPLY']._serialized_start=642
-  _globals['_CALLBACKREPLY']._serialized_end=673
-  _globals['_SLAVE']._serialized_start=676
-  _globals['_SLAVE']._serialized_end=878
+  _globals['_HEARTBEAT']._serialized_start=75
+  _globals['_HEARTBEAT']._serialized_end=213
+  _globals['_SLAVESTATUSREQUEST']._serialized_start=215
+  _globals['_SLAVESTATUSREQUEST']._serialized_end=235
+  _globals['_SLAVESTATUS']._serialized_start=238
+  _globals['_SLAVESTATUS']._serialized_end=585
+  _globals['_DIARYREQUEST']._serialized_start=587
+  _globals['_DIARYREQUEST']._serialized_end=601
+  _globals['_DIARY']._serialized_start=603
+  _globals['_DIARY']._serialized_end=651
+  _globals['_DIARYENTRY']._serialized_start=653
+  _globals['_DIARYENTRY']._serialized_end=763
+  _globals['_CALLBACKREQUEST']._serialized_start=765
+  _globals['_CALLBACKREQUEST']._serialized_end=801
+  _globals['_CALLBACKREPLY']._serialized_start=803
+  _globals['_CALLBACKREPLY']._serialized_end=834
+  _globals['_SLAVE']._serialized_start=837
+  _globals['_SLAVE']._serialized_end=1039
 # @@protoc_insertion_point(module_scope)

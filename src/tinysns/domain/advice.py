@@ -1,0 +1,275 @@
+"""The next step for each code of problems.py. docs/reference.md lists this table.
+
+A step names fields in braces. A playground has no playbooks, no systemd and no firewall, so its steps differ. Servers
+do not know their place: they print the step for deployed hosts.
+
+tests/advice causes each problem whose step is a command, follows that step, and expects a healthy cluster.
+"""
+
+from collections import defaultdict
+from dataclasses import dataclass
+from enum import StrEnum, auto
+
+from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS
+from tinysns.domain.problems import Code, Problem
+
+
+class Place(StrEnum):
+    """The values of `place` in client.toml."""
+
+    DEPLOYED = auto()
+    PLAYGROUND = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Advice:
+    meaning: str
+    deployed: str
+    playground: str = ""  # empty: the step for deployed hosts also works there
+    recovers: bool = False  # whether the process starts by itself after this step
+
+
+_DEFAULT_FIELDS = {"host": "this host", "unit": "tinysns-slave"}
+_RECOVERS = f"; then it recovers by itself within {OPERATOR_BACK_OFF_SECONDS[-1]:g} s"
+_AT_ONCE = ", or at once with `sudo systemctl restart {unit}`"
+
+_DEPLOY = "run ansible-playbook deploy.yml"
+_DEPLOY_FOR_STEP = f"{_DEPLOY}, which prints the next step"
+_FINISH = "run the interrupted playbook again, or else ansible-playbook deploy.yml"
+_REPLACE = (
+    "to rebuild this master from the others, run ansible-playbook playbooks/replace.yml"
+    " -e replace_host={host} -e replace_discard=yes"
+)
+DISK_FIRST = "if `sudo dmesg` shows read errors, repair the disk first. Otherwise,"
+_KEEP_DATA = "delete files, but none in {folder}; if posts fill the disk, see 'Full disks' in docs/operations.md"
+_JOURNAL = "see `sudo journalctl -u {unit} -n 40` on {host}"
+_WHY = "run `sns why` on {host}"
+_NETWORK = "repair the network and the firewall between the hosts"
+_FIREWALL = (
+    "check `sudo nft list ruleset` on both sides, and your provider's firewall; see 'Ports' in docs/deploying.md"
+)
+_AGAIN = "look again in some seconds; if this stays,"
+
+_NEW = "start a new playground: run `sns play` without --keep, or with an empty folder"
+_LOGS = "see the lines of {host} in `sns logs`"
+_RECONNECT = "reconnect the hosts on the playground's page, or empty its folder `cuts`"
+_SWITCH_ON = "switch on or resume {host} on the playground's page"
+_INSTALL = "install Tiny SNS again"
+
+ADVICE = {
+    Code.SETTINGS_UNUSABLE: Advice(
+        "A file with settings cannot be used", f"{_DEPLOY}, which writes the file again", _NEW
+    ),
+    Code.CERTIFICATES_UNUSABLE: Advice("A certificate or key cannot be used", _DEPLOY, _NEW),
+    Code.RELEASE_DAMAGED: Advice("The release is damaged, or was built for another Python", _DEPLOY, _INSTALL),
+    Code.LIBRARY_REFUSED: Advice(
+        "The system refuses to load a library",
+        f"if `findmnt -T {{folder}}` shows noexec, remount with exec, or else {_DEPLOY}",
+        f"if `findmnt -T {{folder}}` shows noexec, remount with exec, or else {_INSTALL}",
+    ),
+    Code.PORT_TAKEN: Advice(
+        "Another process uses a port", "end what `sudo ss -tanp sport = :{port}` lists on {host}", recovers=True
+    ),
+    Code.ADDRESS_MISSING: Advice(
+        "The host lacks its IP address",
+        "see `ip -brief address` on {host}, and add the address or change service_ip",
+        _NEW,
+        recovers=True,
+    ),
+    Code.PERMISSION_DENIED: Advice(
+        "The service may not use a file",
+        "run `sudo chown -R {user}: {folder}` and `sudo chmod -R u+rwX {folder}` on {host}",
+        recovers=True,
+    ),
+    Code.DISK_READ_ONLY: Advice(
+        "The data disk is read-only, or was when the unit started",
+        "look for disk errors in `sudo dmesg` on {host},"
+        " then run `sudo mount -o remount,rw {mount}` and `sudo systemctl restart {unit}`",
+        "look for disk errors in `sudo dmesg`, then run `sudo mount -o remount,rw {mount}`",
+    ),
+    Code.DISK_FULL: Advice(
+        "The data disk is full, or nearly full",
+        f"run `sudo du -xh --max-depth=2 {{mount}}` on {{host}}, and {_KEEP_DATA}",
+        _KEEP_DATA,
+    ),
+    Code.INODES_USED_UP: Advice(
+        "The data disk has no free inodes",
+        f"run `sudo du -x --inodes --max-depth=2 {{mount}}` on {{host}}, and {_KEEP_DATA}",
+        _KEEP_DATA,
+    ),
+    Code.DISK_ERROR: Advice(
+        "The system cannot read or write a file", "check that disk, and see `sudo dmesg` on {host}"
+    ),
+    Code.FILE_LIMIT: Advice(
+        "A process may open too few files",
+        "raise LimitNOFILE= of {unit} on {host}",
+        "raise `ulimit -Hn`, and start the playground again",
+    ),
+    Code.DATA_FOLDER_MISSING: Advice(
+        "The data folder is missing",
+        "mount its disk with `sudo mount -a` on {host}, or restore the folder",
+        _NEW,
+        recovers=True,
+    ),
+    Code.DATA_FOLDER_EMPTY: Advice("The data folder holds no member", _DEPLOY_FOR_STEP, _NEW),
+    Code.DATA_DAMAGED: Advice("The log or the database is damaged", f"{DISK_FIRST} {_REPLACE}", _NEW),
+    Code.DATA_OUTDATED: Advice("The data is an older copy", _REPLACE, _NEW),
+    Code.ONLY_COPY_DAMAGED: Advice(
+        "The data of the only master is damaged",
+        f"{DISK_FIRST} restore a backup, because no other master has the data: see 'Restore' in docs/operations.md",
+        _NEW,
+    ),
+    Code.DATA_OF_OTHER_MEMBER: Advice(
+        "The data belongs to another member or cluster", f"check that no disks were exchanged, then {_DEPLOY}", _NEW
+    ),
+    Code.DATA_OF_OTHER_RELEASE: Advice(
+        "This release cannot read the database", "run the release that wrote it, or restore the data folder", _NEW
+    ),
+    Code.MEMBERSHIP_DAMAGED: Advice(
+        "cluster.json or invitation.json is damaged", "restore it from a backup of {host}", _NEW, recovers=True
+    ),
+    Code.INCARNATION_DAMAGED: Advice(
+        "The count of a master's starts is damaged",
+        "write a number into it that is greater than any incarnation in the journal of {host}",
+        _NEW,
+        recovers=True,
+    ),
+    Code.STATE_LOCKED: Advice(
+        "Another program locks the database",
+        "end that process or its transaction, and use `sqlite3 -readonly`",
+        recovers=True,
+    ),
+    Code.ALREADY_RUNNING: Advice(
+        "Another master or slave uses the folders of this host", "end the other process on {host}", recovers=True
+    ),
+    Code.START_FAILED: Advice(
+        "A process cannot start, for another reason", f"{_JOURNAL}, and {_DEPLOY}, which checks the host", _LOGS
+    ),
+    Code.OLDER_RELEASE: Advice(
+        "A server without codes cannot start, and has named a remedy", "{remedy}", "{remedy}", recovers=True
+    ),
+    Code.STARTING: Advice("The master is starting", f"{_AGAIN} {_JOURNAL}", f"{_AGAIN} {_LOGS}"),
+    Code.STOPPING: Advice("The master is stopping", f"{_AGAIN} {_JOURNAL}", f"{_AGAIN} {_LOGS}"),
+    Code.NO_LEADER: Advice("The master has no leader", f"{_AGAIN} {_NETWORK}", f"{_AGAIN} {_RECONNECT}"),
+    Code.FETCHING_SNAPSHOT: Advice("The master copies the database of another one", f"{_AGAIN} {_LOGS}"),
+    Code.NOT_ADDED: Advice("The master waits to be added to the cluster", f"{_AGAIN} {_DEPLOY_FOR_STEP}", _NEW),
+    Code.REMOVED: Advice(
+        "The master was removed from the cluster",
+        "to delete its service and its data, list {host} under `all: hosts:` but in no group,"
+        f" and {_DEPLOY} -e remove_hosts={{host}}",
+        _NEW,
+    ),
+    Code.SLOW: Advice(
+        "The master has stepped aside",
+        "repair {host}, or raise master_disk_stall_ms to accept its lag",
+        "wait for {host}, or end programs that keep this machine busy",
+    ),
+    Code.DISK_STALLED: Advice(
+        "A write to the log hangs", f"{_AGAIN} see `sudo dmesg` on {{host}}, and repair the disk"
+    ),
+    Code.QUORUM_LACKS_SPACE: Advice(
+        "Posts are refused, because too many disks are nearly full",
+        "run `sns why` on the hosts that are named",
+        "make room on the disk of the playground",
+    ),
+    Code.ROUTER_REFUSES: Advice("A router refuses the reports of a master", _DEPLOY_FOR_STEP, _NEW),
+    Code.REFUSING: Advice("The master refuses clients, for another reason", f"{_AGAIN} {_LOGS}"),
+    Code.NO_MASTER_KNOWN: Advice(
+        "No master has reported to a router", "run `sns why` on the hosts of the masters", "see `sns logs`"
+    ),
+    Code.VOTERS_DOWN: Advice("No master leads, because voters are down", "bring back {hosts}"),
+    Code.VOTERS_DOWN_OR_CUT_OFF: Advice(
+        "Hosts do not answer, and may be cut off",
+        f"start {{hosts}}, or {_NETWORK}",
+        "switch on, resume or reconnect {hosts} on the playground's page",
+    ),
+    Code.NETWORK_CUT: Advice("Hosts run, but cannot reach each other", _NETWORK, _RECONNECT),
+    Code.CONTACT_MISSING: Advice(
+        "A router lacks the connection to a master", f"{_AGAIN} {_NETWORK}", f"{_AGAIN} {_RECONNECT}"
+    ),
+    Code.HOST_SILENT: Advice(
+        "No process of a host answers", "start {host} if it is off, or run `sns why` on it", _SWITCH_ON
+    ),
+    Code.HOST_OUT_OF_REACH: Advice(
+        "A host answers a router, but not this machine",
+        f"{_AGAIN} check the network from this machine to {{host}}",
+        f"{_AGAIN} resume {{host}} on the playground's page",
+    ),
+    Code.PROCESS_SILENT: Advice("One process of a host does not answer", _WHY, _LOGS),
+    Code.REPORTS_DIFFER: Advice("A slave or reader disagrees with a master", f"{_AGAIN} {_WHY}", f"{_AGAIN} {_LOGS}"),
+    Code.LEADERS_DIFFER: Advice("The masters follow different leaders", f"{_AGAIN} see the elections in `sns logs`"),
+    Code.MEMBERS_DIFFER: Advice("The members differ from the settings", _FINISH, _NEW),
+    Code.VOTERS_UNKNOWN: Advice(
+        "The log has voters that no settings list",
+        f"run `sns why` on the hosts that are not listed; if you have removed them, {_FINISH}",
+        _NEW,
+    ),
+    Code.REPLACED: Advice(
+        "A removed master runs, and a new one has its name",
+        "switch off the old machine, or run `sudo systemctl disable --now tinysns-slave` on it",
+        _NEW,
+    ),
+    Code.UNIT_STOPPED: Advice("The slave or router is stopped", "run `sudo systemctl start {unit}`", _SWITCH_ON),
+    Code.UNIT_MASKED: Advice(
+        "The slave or router is stopped and masked",
+        "run `sudo systemctl unmask {unit} && sudo systemctl start {unit}`",
+        _SWITCH_ON,
+    ),
+    Code.UNIT_ENDED: Advice(
+        "The slave or router has ended, and left no reason", "repair what the journal reports", _LOGS, recovers=True
+    ),
+    Code.UNIT_SILENT: Advice("The slave or a router does not answer", f"{_AGAIN} {_JOURNAL}", _SWITCH_ON),
+    Code.THREAD_LIMIT: Advice(
+        "The unit may run too few threads",
+        "run `sudo systemctl set-property {unit} TasksMax=infinity`",
+        _LOGS,
+        recovers=True,
+    ),
+    Code.MASTER_STUCK: Advice(
+        "The master waits for its disk, and cannot be killed", "see `sudo dmesg` on {host}, and repair the disk"
+    ),
+    Code.MASTER_SILENT: Advice(
+        "The master runs, but does not answer",
+        f"{_AGAIN} check the firewall with `sudo nft list ruleset`",
+        f"{_AGAIN} {_LOGS}",
+    ),
+    Code.MASTER_KILLED: Advice(
+        "The last master was killed",
+        f"{_AGAIN} see `sudo dmesg` for a lack of memory, or else {_JOURNAL}",
+        f"{_AGAIN} {_LOGS}",
+    ),
+    Code.MASTER_CRASHED: Advice("The last master has ended by itself", f"{_AGAIN} {_JOURNAL}", f"{_AGAIN} {_LOGS}"),
+    Code.PORT_BLOCKED: Advice("A port of a running process cannot be reached", _FIREWALL, f"{_AGAIN} {_LOGS}"),
+    Code.OTHERS_SILENT: Advice(
+        "No slave of another host answers",
+        f"start them, or {_FIREWALL}",
+        "switch on or resume them on the playground's page",
+    ),
+    Code.HEALTHY: Advice(
+        "`sns why` finds no problem",
+        f"run `sns status` to see the others; if it keeps naming this host, check its firewall, or {_FINISH}",
+        "run `sns status` to see the others",
+    ),
+}
+
+
+def next_step(problem: Problem, place: Place) -> str:
+    """Return the step for an operator, and what happens after it."""
+    advice = _advice(problem)
+    if place is Place.PLAYGROUND:
+        return _filled(advice.playground or advice.deployed, problem)
+    return _filled(advice.deployed + (_RECOVERS + _AT_ONCE if advice.recovers else ""), problem)
+
+
+def with_remedy(problem: Problem) -> str:
+    """Return the problem and its step as one message. Commands up to release 0.5.0 cut it at the last semicolon."""
+    return f"{problem.sentence}; {_filled(_advice(problem).deployed, problem)}"
+
+
+def _advice(problem: Problem) -> Advice:
+    """A code of a newer release gets a step that fits any problem."""
+    return ADVICE[Code(problem.code)] if problem.code in ADVICE else ADVICE[Code.PROCESS_SILENT]
+
+
+def _filled(step: str, problem: Problem) -> str:
+    return step.format_map(defaultdict(lambda: "?", _DEFAULT_FIELDS | problem.fields))
