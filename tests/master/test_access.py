@@ -21,6 +21,7 @@ import os, sys
 import urllib.parse  # pathlib imports it late, when this Python may be in a folder that only root can read
 from pathlib import Path
 from tests.master.test_founding import settings
+from tinysns.domain.advice import with_remedy
 from tinysns.master import founding
 from tinysns.master.member_data import open_member
 from tinysns.runtime.access import no_access
@@ -40,7 +41,7 @@ for mode, path in zip(sys.argv[3::2], map(Path, sys.argv[4::2])):
         open_member(host, "c1", founding.next_incarnation(host.data))
         print("it has started")
     except OSError as e:
-        print(no_access(e))
+        print(with_remedy(no_access(e)))
     path.chmod(before)
 """
 
@@ -81,4 +82,4 @@ def test_each_file_that_is_refused_is_named_with_reason_and_remedy(folder: Path)
     assert [line.partition(";")[0] for line in said] == [
         f"cannot access {host.data / path}: Permission denied" for path in cases.values()
     ]
-    assert all("; run `chown -R " in line for line in said)
+    assert all("; run `sudo chown -R " in line for line in said)

@@ -175,7 +175,7 @@ def test_a_locked_state_does_not_count_as_damaged(tmp_path: Path, monkeypatch: p
         raise StateLocked(tmp_path, "sqlite3 (pid 7)")
 
     monkeypatch.setattr(StateMachine, "open", locked)
-    with pytest.raises(CannotStart, match=r"^h1: sqlite3 \(pid 7\) holds a lock on the state"):
+    with pytest.raises(CannotStart, match=r"^sqlite3 \(pid 7\) holds a lock on the state"):
         open_member(settings(tmp_path), "c1", 1)
 
 

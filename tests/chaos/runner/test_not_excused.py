@@ -124,4 +124,4 @@ def test_a_master_that_never_returns_from_a_rolling_restart_fails(service: Local
     script += f"; while test -e /proc/{service.master_pid('h3')}/exe; do sleep 0.05; done"
     verdict = roll(service, tmp_path, script, recover_seconds=1)
     assert verdict.word is Word.FAIL
-    assert "the master h3 does not answer" in verdict.reasons[0]
+    assert "the master h3 " in verdict.reasons[0]  # its slave may know the cause by then
