@@ -68,7 +68,10 @@ ADVICE = {
         f"if `findmnt -T {{folder}}` shows noexec, remount with exec, or else {_INSTALL}",
     ),
     Code.PORT_TAKEN: Advice(
-        "Another process uses a port", "end what `sudo ss -tanp sport = :{port}` lists on {host}", recovers=True
+        "Another process uses a port",
+        "end what `sudo ss -tanp sport = :{port}` lists on {host}",
+        "end what `sudo ss -tanp sport = :{port} and not src 127.1.0.0/16` lists",  # not the playground's relay
+        recovers=True,
     ),
     Code.ADDRESS_MISSING: Advice(
         "The host lacks its IP address",
