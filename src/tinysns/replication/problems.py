@@ -22,6 +22,7 @@ from tinysns.runtime.settings import MasterSettings
 log = logging.getLogger(__name__)
 
 _ANY_NUMBER = 2**64 - 1  # `free_inodes` on a file system without a limit
+_RESERVE_INODES = 256  # as in native/node/src/disk/space.rs
 _LAGS = {
     "LINE": "it answers late; check its network and its share of the processors",
     "LOG": "it writes its log late; check the disk of {data}",
@@ -137,6 +138,8 @@ class Problems:
 
     def _describe_space(self, free_bytes: int, free_inodes: int, *, is_news: bool) -> None:
         folder = self._settings.data
+        code = Code.INODES_USED_UP if free_inodes < _RESERVE_INODES else Code.DISK_FULL
+        self._full_disk = Problem(code, "", self._full_disk.fields)
         files = "" if free_inodes == _ANY_NUMBER else f" and {free_inodes} files"
         free = f"{free_bytes >> 20} MiB{files} free"
         full = "full" if self._disk == Disk.FULL else "nearly full"
