@@ -44,7 +44,7 @@ from tinysns.operators.status import (
 from tinysns.runtime import recent_log
 from tinysns.runtime.access import no_address
 from tinysns.runtime.discovery import place_in
-from tinysns.runtime.settings import MasterSettings, RouterSettings, SettingsError, SlaveSettings, load
+from tinysns.runtime.settings import MIN_RESERVE_MB, MasterSettings, RouterSettings, SettingsError, SlaveSettings, load
 
 T = TypeVar("T")
 
@@ -135,7 +135,7 @@ def look(config: Path) -> Known:
         routers = (router_state(one, ca) for one in (master.tls_routers if ca else master.routers) if one != router)
         return await asyncio.gather(asyncio.gather(*masters), asyncio.gather(*routers))
 
-    of_host = list(causes.of_disk(master.data, master.reserve_mb))
+    of_host = list(causes.of_disk(master.data, max(master.reserve_mb, MIN_RESERVE_MB)))
     if lacking := no_address(slave.listen.rpartition(":")[0]):  # another host may have it: do not call it
         of_host.insert(0, lacking)
         states = SlaveState(slave.listen, _NOT_ASKED), MasterState(own, _NOT_ASKED), RouterState(router, _NOT_ASKED)

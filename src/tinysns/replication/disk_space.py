@@ -12,11 +12,9 @@ If so many voters are short that the others are no quorum, all masters refuse po
 import os
 from dataclasses import dataclass
 
-from tinysns.runtime.settings import MasterSettings
+from tinysns.runtime.settings import MIN_RESERVE_MB, MasterSettings
 from tinysns.storage.state import WAL_LIMIT_BYTES, StateMachine
 
-# A master that refuses posts must be able to restart, which takes half of this.
-_MIN_RESERVE_MB = 48
 _TIGHT_BYTES = WAL_LIMIT_BYTES * 3 // 2
 
 
@@ -38,7 +36,7 @@ class DiskSpace:
 
 
 def reserve_bytes(settings: MasterSettings) -> int:
-    return max(settings.reserve_mb, _MIN_RESERVE_MB) << 20
+    return max(settings.reserve_mb, MIN_RESERVE_MB) << 20
 
 
 def measure(settings: MasterSettings, state: StateMachine) -> DiskSpace:

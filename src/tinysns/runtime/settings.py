@@ -21,6 +21,9 @@ DIALECTS = ("spring2019", "spring2020", "fall2022", "fall2023", "hw2")
 PROXY, MASTER = "proxy", "master"
 """The values of RoutingSettings.course_clients."""
 
+MIN_RESERVE_MB = 48
+"""A lower `reserve_mb` acts as this. A master that refuses posts must be able to restart, which takes half of it."""
+
 _NATIVE_ELECTION_MS = 400.0  # the default in native/member/src/timing.rs; a test compares the two
 
 
