@@ -157,9 +157,10 @@ def test_the_only_master_is_not_advised_to_discard_its_data(tmp_path: Path) -> N
 
 def test_incarnations_grow_and_a_damaged_count_is_reported(tmp_path: Path) -> None:
     assert [founding.next_incarnation(tmp_path) for _ in range(3)] == [1, 2, 3]
-    (tmp_path / "incarnation").write_text("")
-    with pytest.raises(CannotStart, match="incarnation"):
-        founding.next_incarnation(tmp_path)
+    for text in ("", "-5", "9" * 25):
+        (tmp_path / "incarnation").write_text(text)
+        with pytest.raises(CannotStart, match="incarnation is damaged"):
+            founding.next_incarnation(tmp_path)
 
 
 @pytest.mark.parametrize("content", ["", "[]", json.dumps({"cluster_id": "c1"})])

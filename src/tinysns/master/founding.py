@@ -149,6 +149,8 @@ def next_incarnation(data: Path) -> int:
         incarnation = 1
     except ValueError as e:
         raise CannotStart(problem(Code.INCARNATION_DAMAGED, f"{path} is damaged")) from e
+    if not 0 < incarnation < 1 << 63:  # the native member would reject it at each start
+        raise CannotStart(problem(Code.INCARNATION_DAMAGED, f"{path} is damaged: its number is out of range"))
     replace_durably(path, f"{incarnation}\n")
     return incarnation
 
