@@ -37,11 +37,18 @@ def members_of(cluster: ClusterState) -> list[Member]:
         if name in failing and (master is None or master.unreachable):
             members.append(replace(member, absence=Role.CANNOT_START))
         elif master is None or master.unreachable:
-            may_work = master is None or master.unreachable != NOT_LISTENING or is_connected(cluster, master)
-            members.append(replace(member, absence=Role.SILENT, may_work=may_work))
+            members.append(replace(member, absence=Role.SILENT, may_work=_may_work(cluster, name, master)))
         else:
             members.append(with_answer(member, master, names))
     return members
+
+
+def _may_work(cluster: ClusterState, name: str, master: MasterState | None) -> bool:
+    """Whether a master that does not answer may work for the others. `master`: None if no router knows it."""
+    if master is not None:
+        return master.unreachable != NOT_LISTENING or is_connected(cluster, master)
+    slave = cluster.slave_of_unreported(name)
+    return slave is None or bool(slave.unreachable or slave.master_incarnation)
 
 
 def with_answer(member: Member, master: MasterState, names: Mapping[int, str]) -> Member:

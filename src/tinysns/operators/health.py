@@ -9,6 +9,7 @@ Problems of readers, and masters that have stepped aside, are marked: they stop 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
+from tinysns.client._links.reasons import NOT_LISTENING
 from tinysns.domain.problems import Code, Problem, problem
 from tinysns.operators.evidence import is_connected, leader_of, members_of, overview_of
 from tinysns.operators.overview import Overview, Role, Writes
@@ -131,6 +132,8 @@ def _of_silence(cluster: ClusterState, master: MasterState, slave: SlaveState) -
 
 def _of_unreported(name: str, slave: SlaveState | None) -> Problem:
     sentence = f"the master {name} has not reported to any router that answers"
+    if slave is not None and slave.unreachable == NOT_LISTENING:  # the host may be on, with a slave that cannot start
+        return problem(Code.HOST_SILENT, sentence)
     if slave is None or slave.unreachable:
         return problem(Code.VOTERS_DOWN_OR_CUT_OFF, sentence, hosts=name)
     if slave.cannot_start_master:
