@@ -12,6 +12,7 @@ import pytest
 from tests.advice import faults
 from tests.advice.commands import Operator, run_command_in, until
 from tests.advice.faults import switched_off
+from tinysns.cli import why
 from tinysns.domain.advice import Place
 from tinysns.domain.problems import Code
 
@@ -66,6 +67,17 @@ def test_ending_the_listed_process_frees_a_port(operator: Operator, kind: str) -
         assert set(re.findall(r"pid=(\d+)", run_command_in(step))) == {str(holder.pid)}
         holder.kill()
         operator.finds_recovery("h2")
+
+
+@pytest.mark.minutes
+def test_a_slave_without_systemd_also_leaves_its_reason(operator: Operator) -> None:
+    cluster = operator.cluster
+    with ExitStack() as stack:
+        with switched_off(cluster, "h2"):
+            stack.enter_context(faults.port_taken(cluster.hosts["h2"].slave))
+        until(lambda: why.explain(cluster.folder / "h2"), lambda lines: ("code", Code.PORT_TAKEN) in lines)
+    cluster.revive("h2")
+    operator.finds_recovery("h2")
 
 
 @pytest.mark.minutes

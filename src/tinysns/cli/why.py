@@ -41,7 +41,7 @@ from tinysns.operators.status import (
     router_state,
     slave_state,
 )
-from tinysns.runtime import recent_log
+from tinysns.runtime import failed_starts, recent_log
 from tinysns.runtime.access import no_address
 from tinysns.runtime.discovery import place_in
 from tinysns.runtime.settings import MIN_RESERVE_MB, MasterSettings, RouterSettings, SettingsError, SlaveSettings, load
@@ -143,7 +143,8 @@ def look(config: Path) -> Known:
         states = asyncio.run(ask())
     place = place_in(config / "client.toml") or older.place_of([slave.listen])
     is_deployed = place is Place.DEPLOYED  # a playground has neither systemd nor a journal
-    slave_unit = read_unit("slave", slave.runtime) if is_deployed else _STARTED_SLAVE
+    without_systemd = Unit("slave", failure=failed_starts.reason(slave.runtime, "slave"))
+    slave_unit = read_unit("slave", slave.runtime) if is_deployed else without_systemd
     if slave_unit.is_stopped:
         of_host += causes.of_data_folder(master.data)
     other_masters, other_routers = ([], []) if states[1].unreachable or states[1].leader else asyncio.run(ask_others())

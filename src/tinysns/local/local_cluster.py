@@ -35,7 +35,7 @@ from tinysns.local.ports import free_ports, prefer_block_of
 from tinysns.local.published import on_all_addresses, with_fixed_ports
 from tinysns.rpc import calls
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, opener, opener_for_clients
-from tinysns.runtime import pidlock
+from tinysns.runtime import failed_starts, pidlock
 from tinysns.runtime.pidfd import open_process
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import Tls
@@ -197,9 +197,11 @@ class LocalCluster:
         run = ("-m", "tinysns.router", "router.toml") if name == "router" else (*self._run_slave, f"{name}/slave.toml")
         *program, settings = run
         host = self.folder / ("h1" if name == "router" else name)
+        kind = "router" if name == "router" else "slave"
+        failed_starts.delete_reason(host / "run", kind)
+        variables = {keeper.HOST_VARIABLE: str(host), failed_starts.MASTER_VARIABLE: str(host / "run")}
         with (self.folder / f"{name}.log").open("ab", buffering=0) as log:
             if process is not None:  # as systemd logs it on a real host
-                kind = "router" if name == "router" else "slave"
                 with suppress(OSError):  # a full disk must not prevent the restart
                     log.write(f"{Ended.of(kind, process.pid, process.returncode, time.time())}\n".encode())
             self._processes[name] = subprocess.Popen(
@@ -207,7 +209,7 @@ class LocalCluster:
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
-                env=self._environment | {keeper.HOST_VARIABLE: str(host)},
+                env=self._environment | variables,
                 start_new_session=True,  # Ctrl-C is for the process that started it
             )
 

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator
 from random import Random
 
 from tinysns.course.gateway import Gateway
-from tinysns.domain.problems import Code, problem
 from tinysns.router import course_routes
 from tinysns.router.addresses import Addresses
 from tinysns.router.policy import Routing
@@ -56,8 +55,7 @@ class RoutingServer:
         try:
             from tinysns.router.zookeeper import ZooKeeperNodes
         except ImportError as e:
-            sentence = f"cannot register in ZooKeeper without the package kazoo: {e}"
-            raise CannotStart(problem(Code.RELEASE_DAMAGED, sentence)) from e
+            raise CannotStart(f"cannot register in ZooKeeper: {e}; run `pip install kazoo`") from e
         servers, address = self._settings.zookeeper, self._settings.listen
         self._leave_zookeeper = ZooKeeperNodes(servers, self._settings.routers.index(address) + 1, address).remove
 

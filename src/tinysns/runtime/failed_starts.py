@@ -26,7 +26,7 @@ from tinysns.runtime.errors import CannotStart
 
 EXIT_USAGE = 2
 QUICK_RESTARTS = 5  # more than one, because the next processes may be killed while they start
-MASTER_VARIABLE = "TINYSNS_SLAVE_RUNTIME"  # gives a master its runtime folder, even if it cannot read its settings
+MASTER_VARIABLE = "TINYSNS_SLAVE_RUNTIME"  # the runtime folder of a process without a unit, even without its settings
 UNIT_VARIABLE = "RUNTIME_DIRECTORY"
 
 
