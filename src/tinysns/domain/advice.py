@@ -3,7 +3,8 @@
 A step names fields in braces. A playground has no playbooks, no systemd and no firewall, so its steps differ. Servers
 do not know their place: they print the step for deployed hosts.
 
-tests/advice causes each problem whose step is a command, follows that step, and expects a healthy cluster.
+Tests cause each problem whose step is a command, follow that step, and expect a healthy cluster: tests/advice with
+local processes, and those of tests/lab/advice_covered.py on hosts.
 """
 
 from collections import defaultdict
@@ -105,7 +106,8 @@ ADVICE = {
     ),
     Code.FILE_LIMIT: Advice(
         "A process may open too few files",
-        "raise LimitNOFILE= of {unit} on {host}",
+        "raise LimitNOFILE= in the files that `systemctl cat {unit}` lists on {host},"
+        " then run `sudo systemctl daemon-reload` and `sudo systemctl restart {unit}`",
         "raise `ulimit -Hn`, and start the playground again",
     ),
     Code.DATA_FOLDER_MISSING: Advice(
@@ -113,6 +115,11 @@ ADVICE = {
         "mount its disk with `sudo mount -a` on {host}, or restore the folder",
         _NEW,
         recovers=True,
+    ),
+    Code.DATA_FOLDER_MOVED: Advice(
+        "A symbolic link leads the data folder out of the unit's sandbox",
+        f"{_DEPLOY}, which lets the unit write there",
+        _NEW,
     ),
     Code.DATA_FOLDER_EMPTY: Advice("The data folder holds no member", _DEPLOY_FOR_STEP, _NEW),
     Code.DATA_DAMAGED: Advice("The log or the database is damaged", f"{DISK_FIRST} {_REPLACE}", _NEW),
@@ -154,6 +161,13 @@ ADVICE = {
     Code.STARTING: Advice("The master is starting", f"{_AGAIN} {_JOURNAL}", f"{_AGAIN} {_LOGS}"),
     Code.STOPPING: Advice("The master is stopping", f"{_AGAIN} {_JOURNAL}", f"{_AGAIN} {_LOGS}"),
     Code.NO_LEADER: Advice("The master has no leader", f"{_AGAIN} {_NETWORK}", f"{_AGAIN} {_RECONNECT}"),
+    Code.LINK_UNSTABLE: Advice(
+        "The master keeps losing the link to its leader",
+        "repair the network between {host} and {leader}: look for lost packets, and for an MTU in `ip link`"
+        " that is too large for that network",
+        _RECONNECT,
+        recovers=True,
+    ),
     Code.FETCHING_SNAPSHOT: Advice("The master copies the database of another one", f"{_AGAIN} {_LOGS}"),
     Code.NOT_ADDED: Advice("The master waits to be added to the cluster", f"{_AGAIN} {_DEPLOY_FOR_STEP}", _NEW),
     Code.REMOVED: Advice(
@@ -215,7 +229,7 @@ ADVICE = {
     Code.UNIT_STOPPED: Advice("The slave or router is stopped", "run `sudo systemctl start {unit}`", _SWITCH_ON),
     Code.UNIT_MASKED: Advice(
         "The slave or router is stopped and masked",
-        "run `sudo systemctl unmask {unit} && sudo systemctl start {unit}`",
+        f"run `sudo systemctl unmask {{unit}}`, then {_DEPLOY}, which writes the unit again",
         _SWITCH_ON,
     ),
     Code.UNIT_ENDED: Advice(
