@@ -92,7 +92,7 @@ EXPECTED = {
     "term": 12,
     "problems": [
         "only 0 of 1 voters have reported to the routers",
-        "the master name is not a member; the master name has stepped aside: problem; "
+        "the master name is not a member; sentence; the master name has stepped aside: problem; "
         "the master name cannot report to a router: sentence; "
         "the slave name reports that its master is state: sentence",
     ],
@@ -138,6 +138,7 @@ EXPECTED = {
             "aside": True,
             "cause": CAUSE,
             "router_causes": [CAUSE],
+            "link_cause": CAUSE,
             "trouble": "problem",
             "fsync": True,
         }

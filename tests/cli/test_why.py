@@ -346,3 +346,10 @@ def test_a_playground_needs_no_playbook_for_damaged_data_or_a_removal() -> None:
         found = said(replace(host, place=Place.PLAYGROUND))
         assert "playbook" not in str(found)
         assert "`sns play`" in found["next"]
+
+
+def test_a_master_that_serves_but_keeps_losing_its_leader_is_not_healthy() -> None:
+    cause = Problem(Code.LINK_UNSTABLE, "it keeps losing h3", {"host": "h2", "leader": "h3"})
+    found = said(known(master=replace(known().master, link_cause=cause)))
+    assert found["code"] == Code.LINK_UNSTABLE
+    assert "MTU" in found["next"]

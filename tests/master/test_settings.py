@@ -32,10 +32,12 @@ def test_each_dialect_can_be_chosen(name: str, tmp_path: Path) -> None:
     assert load(master_toml(tmp_path, f'dialect = "{name}"\n'), MasterSettings).dialect == name
 
 
-def test_the_default_election_timeout_equals_that_of_the_native_member() -> None:
+def test_the_default_timeouts_equal_those_of_the_native_member() -> None:
     timing = Path(__file__).parents[2] / "native/member/src/timing.rs"
     (election_ms,) = re.findall(r"\belection: ms\((\d+)\)", timing.read_text())
     assert Consensus().election_seconds == int(election_ms) / 1000
+    (silence_ms,) = re.findall(r"\bsilence: ms\((\d+)\)", timing.read_text())
+    assert Consensus().link_timeout_seconds == int(silence_ms) / 1000
 
 
 def test_the_election_timeout_follows_a_raised_suspect_ms_unless_it_is_set() -> None:

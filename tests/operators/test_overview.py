@@ -203,3 +203,11 @@ def test_the_start_of_a_master_is_reported_once() -> None:
 
 def test_a_cut_is_named_while_a_paused_host_could_be_on_either_side() -> None:
     assert "h3 is cut off from h1" in World(voters=3, hung=[2], cut=[3]).status().problems()
+
+
+@pytest.mark.parametrize(("host", "spares_quorum"), [("h4", False), ("h5", True)])
+def test_a_master_that_serves_but_keeps_losing_its_leader_is_a_finding(host: str, spares_quorum: bool) -> None:
+    status, cause = World(readers=1).status(), Problem(Code.LINK_UNSTABLE, "it keeps losing h1")
+    masters = tuple(replace(m, link_cause=cause) if m.name == host else m for m in status.masters)
+    (found,) = findings_of(replace(status, masters=masters))
+    assert (found.problem.code, found.host, found.spares_quorum) == (Code.LINK_UNSTABLE, host, spares_quorum)

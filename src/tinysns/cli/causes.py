@@ -103,6 +103,8 @@ def of_silent_master(master: MasterState, slave: SlaveState, log: Sequence[recen
 
 def of_master(master: MasterState, cluster: ClusterStatus) -> Iterator[Problem]:
     """Yield the problems that a master reports itself."""
+    if master.link_cause:
+        yield master.link_cause
     if master.cause and master.lacks_only_a_leader:
         found = overview_of(cluster)
         context = f"{found.leader} leads, but" if found.leader else f"{found.cause};"

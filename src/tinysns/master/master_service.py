@@ -119,6 +119,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             aside=replica.is_aside,
             problem=replica.problem or replica.no_space,
             cause=encode_problem(replica.cause),
+            link_cause=encode_problem(replica.link_cause),
             role=pb.Role.Name(view.role),
             leader=view.leader,
             leader_address=self._addresses.get(view.leader, ""),

@@ -104,7 +104,9 @@ def _of_processes(cluster: ClusterState, found: Overview) -> Iterator[Finding]:
         yield from _of_members(cluster, leader)
     for master, slave in sorted(pairs, key=lambda pair: (pair[0].lacks_only_a_leader, pair[0].serving)):
         name = master.name or master.address
-        if master.aside:
+        if master.link_cause:
+            yield from of_host(name, [master.link_cause])
+        if master.aside and not master.serving:
             yield Finding(problem(Code.SLOW, f"the master {name} has stepped aside: {master.problem}"), True, name)
         elif not master.unreachable:
             yield from of_host(name, _of_refusal(cluster, found, master))

@@ -86,6 +86,7 @@ class MasterState:
     aside: bool = False
     cause: Problem | None = None
     router_causes: tuple[Problem, ...] = ()
+    link_cause: Problem | None = None
 
     @property
     def leads(self) -> bool:

@@ -11,10 +11,11 @@ import asyncio
 import logging
 from collections.abc import Callable
 
-from raftnode import Aside, Disk, Health, Node, Status
+from raftnode import Aside, Disk, Elected, Health, Node, Status
 
 from tinysns.domain.events import DiskStalled
-from tinysns.domain.problems import Code, Problem
+from tinysns.domain.leader_link import LeaderLink
+from tinysns.domain.problems import Code, Problem, problem
 from tinysns.replication.disk_space import DiskSpace, reserve_bytes
 from tinysns.runtime.access import of_folder
 from tinysns.runtime.settings import MasterSettings
@@ -47,6 +48,7 @@ class Problems:
         self._contact: Problem | None = self._without_leader("has just started and has not found a leader yet")
         self._full_disk = of_folder(Code.DISK_FULL, "", settings.data)  # once, because a disk can hang later
         self._aside = ""
+        self._link = LeaderLink(settings.consensus.link_timeout_seconds)
         self.stopping = ""
         self.disk = ""
         self.short_peers: set[str] = set()  # the names of the other voters that are short of space
@@ -69,6 +71,16 @@ class Problems:
         if no_space := self.no_space:
             return Problem(Code.QUORUM_LACKS_SPACE, no_space)
         return self._full_disk.told_as(self.disk) if self.is_short else None
+
+    @property
+    def unstable_link(self) -> Problem | None:
+        """Set while this master keeps losing the link to its leader. That is no reason to refuse clients."""
+        if not self._link.is_unstable(self._loop.time()):
+            return None
+        names = {member.node: member.name for member in self._settings.members}
+        leader = names.get(self._link.leader, f"node {self._link.leader}")
+        sentence = f"the master {self._name} keeps losing the link to its leader {leader}"
+        return problem(Code.LINK_UNSTABLE, sentence, host=self._name, leader=leader)
 
     @property
     def is_only_aside(self) -> bool:
@@ -109,6 +121,9 @@ class Problems:
             self._wait()
         elif fetching and self._contact:
             self._contact = self._fetches()
+
+    def leader_found(self, found: Elected) -> None:
+        self._link = self._link.found(found.leader, found.term, found.lost_ms / 1000, self._loop.time())
 
     def aside_changed(self, aside: Aside) -> None:
         """Update the refusal after a new decision of the leader."""

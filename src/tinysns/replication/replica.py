@@ -177,6 +177,10 @@ class Replica:
         return self._refusal or self._problems.lack_of_space
 
     @property
+    def link_cause(self) -> Problem | None:
+        return self._problems.unstable_link
+
+    @property
     def is_aside(self) -> bool:
         """Whether this master refuses clients only because it is slower than the others."""
         return self._problems.is_only_aside
@@ -366,8 +370,10 @@ class Replica:
                 self._wanted_index = event.index
                 self._reconsider()
             case raftnode.Elected() if event.lost and event.lost_term == event.term:
+                self._problems.leader_found(event)
                 log.info("leader %s is back after %.1f ms (%s)", self._name(event.lost), event.lost_ms, event.why)
             case raftnode.Elected():
+                self._problems.leader_found(event)
                 elected = Elected(
                     leader=self._name(event.leader),
                     term=event.term,

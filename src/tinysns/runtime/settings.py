@@ -24,7 +24,8 @@ PROXY, MASTER = "proxy", "master"
 MIN_RESERVE_MB = 48
 """A lower `reserve_mb` acts as this. A master that refuses posts must be able to restart, which takes half of it."""
 
-_NATIVE_ELECTION_MS = 400.0  # the default in native/member/src/timing.rs; a test compares the two
+_NATIVE_ELECTION_MS = 400.0  # the defaults in native/member/src/timing.rs; a test compares them
+_NATIVE_SILENCE_MS = 1000.0
 
 
 class SettingsError(CannotStart):
@@ -77,6 +78,11 @@ class Consensus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def election_seconds(self) -> float:
         """The election timeout in force, as `Timing::derive` computes it."""
         return (self.election_ms or max(_NATIVE_ELECTION_MS, self.suspect_ms or 0.0)) / 1000
+
+    @property
+    def link_timeout_seconds(self) -> float:
+        """The `silence` in force, as `Timing::derive` computes it."""
+        return _NATIVE_SILENCE_MS / 1000 + max(0.0, self.election_seconds - _NATIVE_ELECTION_MS / 1000)
 
 
 class Tls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
