@@ -76,3 +76,17 @@ def test_a_link_in_the_folder_is_not_followed(tmp_path: Path) -> None:
     call("remove_folder", "data", folder)
     assert not folder.exists()
     assert (other / "file").exists()
+
+
+def test_a_folder_that_is_a_link_is_emptied_and_keeps_its_place(tmp_path: Path) -> None:
+    target = fill(tmp_path / "disk/data", {"cluster.json": CLUSTER, "log/1": "", "../neighbour": ""})
+    (tmp_path / "link").symlink_to(target)
+    assert call("remove_folder", "data", tmp_path / "link").returncode == 0
+    assert (tmp_path / "link").readlink() == target
+    assert sorted(path.name for path in target.parent.rglob("*")) == ["data", "neighbour"]
+
+
+def test_a_link_to_the_files_of_another_program_stays_with_them(tmp_path: Path) -> None:
+    (tmp_path / "link").symlink_to(fill(tmp_path / "other", {"file": ""}))
+    assert call("remove_folder", "data", tmp_path / "link").stdout == ""
+    assert (tmp_path / "link/file").exists()

@@ -25,7 +25,7 @@ FINE: Facts = {
     "has_tar": True, "addresses": ["10.0.0.1", *ADDRESSES.values()][:6], "blocked": [], "taken": [], "closed": [],
     "free_mb": 2000, "foreign": NO_FOREIGN, "stranded": "", "members": {}, "founded": "", "cluster": "", "owner": "",
     "schema": None, "runs": False, "authorities": [], "node": None, "tls": None, "unmounted": [],
-    "has_data_parent": True, "wants_tls": True,
+    "has_data_parent": True, "wants_tls": True, "data_target": "/srv/data/tinysns", "has_broken_link": False,
 }  # fmt: skip
 """The facts of a fresh host that is as old as it may be."""
 STOCK = FINE | {"python": "3.9", "sqlite": "3.26.0", "has_data_parent": False}
@@ -184,6 +184,9 @@ def test_suitable_hosts_are_accepted(look: Facts) -> None:
         ({"runs": True, "tls": False}, "b: its master runs without TLS, and tinysns_mutual_tls is true"),
         ({"has_tar": False}, "b: it has no `tar`"),
         ({"addresses": ["10.0.0.2"]}, "is 192.0.2.2, and the host's addresses are 10.0.0.2: set it to the one"),
+        ({"data_target": "/mnt/big/sns", "has_broken_link": True}, "link to /mnt/big/sns, which is missing"),
+        ({"data_target": "/root/sns"}, "leads to /root/sns; nothing below /root"),
+        ({"data_target": "/mnt/my disk"}, "leads to /mnt/my disk; link to a folder"),
         ({"has_data_parent": False, "members": {"b": {"node": 2}}}, "b: /srv/data is missing: mount a disk"),
         ({"founded": "", "unmounted": ["/srv"]}, "b: /etc/fstab has a disk for /srv, which is not mounted"),
         ({"foreign": NO_FOREIGN | {"tinysns_runtime": "units"}}, "b: tinysns_runtime is tinysns, which contains"),

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
 from .folders import Facts, foreign, misplaced_data
-from .settings import PORTS, Values, specifications, with_hosts
+from .settings import PORTS, Values, link_problems, specifications, with_hosts
 
 _FOUND_BY = {
     "address": "master_port",
@@ -133,15 +133,21 @@ def _places(settings: Values, facts: Facts) -> Iterator[str]:
 def _data(settings: Values, facts: Facts) -> Iterator[str]:
     data, user = settings["tinysns_data"], settings["tinysns_user"]
     yield from foreign(settings, facts, "tinysns_runtime")
+    target = facts["data_target"]
+    if target != data:
+        yield from link_problems(data, target)
     parent = str(data).rpartition("/")[0]
+    disk = parent if target == data else target
     if facts["unmounted"] and not facts["founded"]:
         yield f"/etc/fstab has a disk for {facts['unmounted'][0]}, which is not mounted: mount it, or remove that line."
+    elif facts["has_broken_link"]:
+        yield f"{data} is a link to {target}, which is missing: mount its disk, or create that folder."
     elif facts["members"] and not facts["has_data_parent"]:  # on a new host, the deploy creates the folder
         yield f"{parent} is missing: mount a disk for the data there, or create the folder."
     elif not facts["founded"] and not facts["stranded"] and facts["free_mb"] < MIN_FREE_MB:
         # Only for a new member: a deploy is the way out for a cluster whose disks are full.
         yield (
-            f"{parent} has {facts['free_mb']} MB free, and the service needs {MIN_FREE_MB}: make room, or mount a"
+            f"{disk} has {facts['free_mb']} MB free, and the service needs {MIN_FREE_MB}: make room, or mount a"
             " larger disk there."
         )
     if facts["stranded"]:
@@ -152,7 +158,7 @@ def _data(settings: Values, facts: Facts) -> Iterator[str]:
     elif facts["owner"] and facts["owner"] != user:
         yield (
             f"the data in {data} belongs to {facts['owner']}, and tinysns_user is {user}: set that back, or"
-            f" `chown -R {user}: {data}` if the owner is wrong."
+            f" `chown -R {user}: {target}` if the owner is wrong."
         )
 
 

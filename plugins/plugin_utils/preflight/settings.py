@@ -230,6 +230,15 @@ def _shared_folder_problem(name: str, path: object) -> str:
     return f"{name} is {path}; it must be a folder of its own, such as /srv/data/tinysns."
 
 
+def link_problems(data: str, target: str) -> Iterator[str]:
+    """Check the real path of a data folder that has a symbolic link in its path. The unit names that path."""
+    hidden = next((folder for folder in _HIDDEN if folder != "/home" and f"{target}/".startswith(f"{folder}/")), "")
+    if hidden:
+        yield f"{data} leads to {target}; nothing below {hidden} can be used: it is temporary, or hidden from units."
+    elif target in _SYSTEM or not _PATH.fullmatch(target):
+        yield f"{data} leads to {target}; link to a folder of its own, with only letters, digits and ._@+- in its path."
+
+
 def _folder_problems(paths: Mapping[str, str]) -> Iterator[str]:
     """Find folders that units cannot use, or whose deletion would take other files with it."""
     for name in _OWN_FOLDERS:

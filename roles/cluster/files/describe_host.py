@@ -58,7 +58,8 @@ def main(settings_json: str, *endpoints: str) -> None:
 def system(settings: Facts) -> Facts:
     config, folder, root = (Path(settings[name]) for name in ("config", "data", "release_root"))
     disk = next(filter(os.path.exists, (folder, *folder.parents)))
-    entered = {*config.parents, *folder.parents, root, *root.parents}
+    target = Path(os.path.realpath(folder))
+    entered = {*config.parents, *folder.parents, *target.parents, root, *root.parents}
     return {
         "python": THIS_PYTHON,
         "service_python": service_python(settings["python"]),
@@ -76,6 +77,8 @@ def system(settings: Facts) -> Facts:
         ],
         "free_mb": shutil.disk_usage(disk).free >> 20,
         "has_data_parent": os.path.exists(folder.parent),
+        "data_target": str(target),
+        "has_broken_link": os.path.islink(folder) and not os.path.exists(folder),
         "unmounted": unmounted(folder),
         "closed": sorted(str(path) for path in entered if os.path.exists(path) and not path.stat().st_mode & 0o001),
         "foreign": {f"tinysns_{kind}": os.environ[f"FOREIGN_{kind.upper()}"] for kind in ("config", "data", "runtime")},

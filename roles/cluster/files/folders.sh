@@ -28,7 +28,8 @@ foreign_file() {
   fi
 }
 
-# Removes a folder that has a marker or is empty, and prints that. A mount point stays, empty.
+# Removes a folder that has a marker or is empty, and prints that. A mount point stays, empty. So do a symbolic link and
+# its target, because the next data belongs on the same disk.
 # Usage: remove_folder KIND FOLDER
 remove_folder() {
   [ -d "$2" ] && [ -z "$(foreign_file "$1" "$2")" ] || return 0
@@ -37,7 +38,7 @@ remove_folder() {
     remove_entries "$2" ! -name cluster.json ! -name invitation.json ! -name incarnation \
       ! -name master.lock ! -name client.toml ! -name master.toml ! -name slave.toml ! -name router.toml &&
     remove_entries "$2" &&
-    { mountpoint -q "$2" || rm -r "$2"; } &&
+    { [ -L "$2" ] || mountpoint -q "$2" || rm -r "$2"; } &&
     echo "removed $2"
 }
 

@@ -15,3 +15,6 @@ slave_others_down: "{{ slave_health.down | reject('eq', inventory_hostname) }}"
 slave_turns: "{{ slave_taking_part | reject('in', slave_leaders) | list + slave_leaders or ['!all'] }}"
 slave_taking_part: "{{ groups['slaves'] | default([]) | select('in', groups['taking_part'] | default([])) }}"
 slave_leaders: "{{ groups['leads'] | default([]) }}"
+
+# The data folder, and its real path if a symbolic link leads elsewhere.
+slave_data_paths: "{{ [tinysns_data, cluster_seen.data_target] | unique }}"

@@ -31,6 +31,7 @@ from tinysns.storage.state import StateMachine
 
 ROLLED_BACK = "rolled_back"  # a mark: the data is an older copy
 UNREADABLE_STATE = "unreadable_state"  # a mark: a read has failed, so the next start checks the whole file
+TARGET_VARIABLE = "TINYSNS_DATA_TARGET"  # the real path of the data folder when the deploy wrote the unit
 
 # Twice the limit at which the native member ends the process. Otherwise, the process could end again after each start,
 # because the log and SQLite's write-ahead log also need space.
@@ -54,6 +55,14 @@ class Damaged(CannotStart):
         sentence = f"the data in {settings.data} cannot be used, and must not vote: {why}"
         is_alone = len(settings.members) == 1
         super().__init__(problem(Code.ONLY_COPY_DAMAGED if is_alone else code, sentence, host=settings.name))
+
+
+def check_not_moved(data: Path) -> None:
+    """Raise CannotStart if a new link leads out of the unit's sandbox. There, every disk looks read-only or missing."""
+    target = os.path.realpath(data)
+    if os.environ.get(TARGET_VARIABLE, target) != target and not os.access(data, os.W_OK):
+        sentence = f"the data folder {data} leads to {target}, where the unit may not write"
+        raise CannotStart(problem(Code.DATA_FOLDER_MOVED, sentence))
 
 
 def shortage(data: Path) -> Problem | None:

@@ -38,7 +38,7 @@ from tinysns.master.levels import Levels
 from tinysns.master.lock import hold_lock
 from tinysns.master.master_service import MasterService
 from tinysns.master.member_changes import Members
-from tinysns.master.member_data import mark_damage, open_member, reclaim_space, shortage
+from tinysns.master.member_data import check_not_moved, mark_damage, open_member, reclaim_space, shortage
 from tinysns.master.reporting import RouterLinks
 from tinysns.replication.replica import Replica
 from tinysns.rpc.channels import SMALL_WINDOWS
@@ -87,6 +87,7 @@ class Master:
             recent_log.keep(settings.runtime, "master")
             self._heartbeats.set_state(0, Problem(Code.STARTING, "starting"))
             self._heartbeats.start()
+            check_not_moved(settings.data)
             self._cluster_id = founding.membership(settings).cluster_id
             if not await self._wait_for_space():
                 return
