@@ -13,8 +13,10 @@ from pathlib import Path
 import pytest
 
 from tests.ansible.playbook import Outcome, play
+from tests.lab.advice import diagnosed
 from tests.lab.inventories import inventory, write
 from tests.lab.service import FEW, HOSTS, Service, ssh_to
+from tinysns.domain.problems import Code
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
@@ -146,8 +148,10 @@ def test_a_lost_disk_is_replaced_and_then_its_host_and_the_router_move(disposabl
     """The replacement has another address. One deploy then moves it back, and the router to h2 with a new policy."""
     service, moved = disposable, inventory()
     moved["all"]["hosts"]["h4"]["service_ip"] = "10.67.0.24"
+    service.as_root("h4", STOP, "rm -r /srv/data/tinysns/*", START)
+    step = diagnosed("h4", Code.DATA_FOLDER_EMPTY)
     service.as_root("h4", STOP, "rm -r /srv/data/tinysns", "ip address add 10.67.0.24/24 dev eth1")
-    assert_refused(deploy(), "h4: the data folder is empty", "playbooks/replace.yml -e replace_host=h4")
+    assert_refused(step.play(), "h4: the data folder is empty", "playbooks/replace.yml -e replace_host=h4")
     with service.load(posts_per_second=FEW) as load:
         with load.undisturbed():
             play("playbooks/replace.yml", "-i", write(tmp_path, moved), "-e", "replace_host=h4").succeeded()

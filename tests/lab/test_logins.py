@@ -4,7 +4,11 @@ The tests log in to h1 as a user of their own, and leave the service alone.
 """
 
 import os
+import re
+import sqlite3
+import subprocess
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -95,3 +99,29 @@ def test_root_needs_no_sudo(tmp_path: Path) -> None:
     finally:
         as_root("rm /root/.ssh/authorized_keys")
     assert (tmp_path / "h1.log").exists()
+
+
+def test_the_copy_after_a_lost_quorum_works_with_a_sudo_password(tmp_path: Path) -> None:
+    section = (REPOSITORY / "docs/operations.md").read_text().partition("### Quorum lost for good")[2]
+    command = re.findall(r"(?m)^ +(ssh .*)", section)[0]
+    options = f"{' '.join(ssh_to('h1')[1:-1])} -o User=guest"
+    as_guest = "".join(
+        f'{name}() {{ command {name} {options} -o ControlPath=none "$@"; }}; ' for name in ("ssh", "scp")
+    )
+    as_root(f"rm {HOME}/.bashrc")  # scp fails after any greeting
+    keyboard, terminal = os.openpty()
+    with subprocess.Popen(
+        ("sh", "-c", as_guest + command), cwd=tmp_path, stdin=terminal, stdout=subprocess.PIPE
+    ) as ssh:
+        assert ssh.stdout is not None
+        shown = b""
+        while b"password" not in shown and (more := os.read(ssh.stdout.fileno(), 1000)):
+            shown += more
+        os.write(keyboard, f"{PASSWORD}\n".encode())
+        shown += ssh.communicate(timeout=120)[0]
+    os.close(keyboard)
+    os.close(terminal)
+    assert ssh.returncode == 0, shown
+    with closing(sqlite3.connect(tmp_path / "left.db")) as copy:
+        assert copy.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+        assert copy.execute("SELECT name FROM sqlite_master").fetchall()

@@ -1,5 +1,9 @@
-"""A host is broken in many ways. Each time, `sns why` names the cause and the next command."""
+"""A host is broken in many ways. Each time, `sns why` names the cause, and its advice makes the cluster healthy.
 
+test_why_playbooks.py has the problems whose advice is a playbook.
+"""
+
+import json
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -7,8 +11,10 @@ from dataclasses import dataclass
 import pytest
 
 from tests.ansible.playbook import play
+from tests.lab.advice import RECOVERY_SECONDS, diagnosed
 from tests.lab.own_lab import Lab
 from tests.lab.service import DATA, ROUTER, SLAVE, Service, run, ssh_to, wait_until
+from tinysns.domain.problems import Code
 from tinysns.runtime.failed_starts import QUICK_RESTARTS
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]  # the first test may deploy
@@ -17,20 +23,22 @@ HOST, ADDRESS = "h4", "10.67.0.14"
 CONFIG = "/etc/tinysns"
 STOP, START = f"systemctl stop {SLAVE}", f"systemctl start --no-block {SLAVE}"
 CARD = f"card=$(ip -o route show {ADDRESS.rpartition('.')[0]}.0/24 | cut -d ' ' -f 3)"
-# Another Python ignores the libraries that were compiled for this one.
-LIBRARIES = "find /opt -name '*.cpython-*.so'"
+DROP_IN = f"/etc/systemd/system/{SLAVE}.service.d"
+REVERT = f"rm -rf {DROP_IN} /etc/systemd/system.control /run/systemd/system.control; systemctl daemon-reload"
+NO_WALL = "nft delete table ip wall"
 
 
 @dataclass(frozen=True)
 class Damage:
-    """Scripts for root, and patterns for the output. With `restarts`, the service is stopped during `do`."""
+    """A problem and its repair. `do`, `by_hand` and `tidy` are scripts for root."""
 
+    code: Code
+    cause: str  # a pattern
     do: str
-    undo: str
-    cause: str
-    command: str
-    restarts: bool = True
-    asked_by: tuple[str, ...] = ("",)  # what stands before `sns why`
+    shown: str = ""  # a pattern for the output of the advised commands that only show something
+    by_hand: str = ""  # the part of the advice that is no command
+    tidy: str = ""  # runs after the cluster is healthy
+    restarts: bool = True  # the service is stopped during `do`
     host: str = HOST
 
 
@@ -41,91 +49,88 @@ def taking(port: int, ip: str = ADDRESS) -> str:
 until ss -Hltn sport = :{port} | grep -q .; do sleep 0.1; done"""
 
 
+def dropping(packets: str) -> str:
+    """Return a script that drops these incoming packets."""
+    chain = "add table ip wall; add chain ip wall in { type filter hook input priority 0; }"
+    return f"nft '{chain}; add rule ip wall in {packets} drop'"
+
+
 DAMAGES = {
     "port of the router": Damage(
-        f"systemctl stop {ROUTER}\n{taking(3010, '10.67.0.11')}\nsystemctl start --no-block {ROUTER}",
-        f"systemctl stop squatter; systemctl restart {ROUTER}",
+        Code.PORT_TAKEN,
         "router cannot start: .*:3010: another process",
-        "sport = :3010",
+        f"systemctl stop {ROUTER}\n{taking(3010, '10.67.0.11')}\nsystemctl start --no-block {ROUTER}",
+        shown="python3",
+        by_hand="systemctl stop squatter",
         restarts=False,
         host="h1",
     ),
     "firewall": Damage(
-        "nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; };"
-        f" add rule ip wall in ip daddr {ADDRESS} ip saddr != {ADDRESS} drop'",
-        "nft delete table ip wall",
+        Code.NETWORK_CUT,
         "no contact with a leader",
-        "repair the network and the firewall",
+        dropping(f"ip daddr {ADDRESS} ip saddr != {ADDRESS}"),
+        by_hand=NO_WALL,
         restarts=False,
     ),
     "firewall for new connections": Damage(
-        "nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; };"
-        " add rule ip wall in iifname != lo tcp dport 3010-3017 tcp flags & (syn|ack) == syn drop'",
-        "nft delete table ip wall",
+        Code.PORT_BLOCKED,
         "firewall .* h1, h2, h3 .*3011",
-        "nft list ruleset",
+        dropping("iifname != lo tcp dport 3010-3017 tcp flags & (syn|ack) == syn"),
+        shown="table ip wall",
+        by_hand=NO_WALL,
         restarts=False,
     ),
-    "stopped": Damage(STOP, START, "the slave is stopped", f"sudo systemctl start {SLAVE}", restarts=False),
+    "stopped": Damage(Code.UNIT_STOPPED, "the slave is stopped", STOP, restarts=False),
     "port of the slave": Damage(
-        taking(3012),
-        "systemctl stop squatter",
+        Code.PORT_TAKEN,
         "slave cannot start: .*:3012: another process",
-        "sport = :3012",
-    ),
-    "port of the master": Damage(
-        taking(3011), "systemctl stop squatter", "master cannot start: .*:3011: another process", "sport = :3011"
+        taking(3012),
+        shown="python3",
+        by_hand="systemctl stop squatter",
     ),
     "address": Damage(
-        f"{CARD}; echo $card > /run/card; ip address delete {ADDRESS}/24 dev $card",
-        f"ip address add {ADDRESS}/24 dev $(cat /run/card); rm /run/card",
+        Code.ADDRESS_MISSING,
         f"lacks the address {ADDRESS}",
-        "ip -brief address",
-    ),
-    "owner of the key": Damage(
-        f"chown root {CONFIG}/tls/master.pem",
-        f"chown tinysns {CONFIG}/tls/master.pem",
-        "master cannot start: .*master.pem.*Permission denied",
-        "deploy.yml",
+        f"{CARD}; echo $card > /run/card; ip address delete {ADDRESS}/24 dev $card",
+        by_hand=f"ip address add {ADDRESS}/24 dev $(cat /run/card); rm /run/card",
     ),
     "owner of the data": Damage(
-        f"chown -R root {DATA}/tinysns/log",
-        f"chown -R tinysns {DATA}/tinysns/log",
+        Code.PERMISSION_DENIED,
         f"master cannot start: .*{DATA}/tinysns/log.*Permission denied",
-        "chown -R tinysns",
+        f"chown -R root {DATA}/tinysns/log",
     ),
+    "read-only disk": Damage(Code.DISK_READ_ONLY, "master cannot start: .*Read-only", f"mount -o remount,ro {DATA}"),
     "data folder": Damage(
-        f"mv {DATA}/tinysns {DATA}/aside", f"mv {DATA}/aside {DATA}/tinysns", "folder .* is missing", "mount its disk"
+        Code.DATA_FOLDER_MISSING,
+        "folder .* is missing",
+        f"mv {DATA}/tinysns {DATA}/aside",
+        by_hand=f"mv {DATA}/aside {DATA}/tinysns",
     ),
     "full disk": Damage(
-        f"fallocate -l $(($(df --output=avail -B1 {DATA} | tail -1) - 100000)) {DATA}/filler",
-        f"rm {DATA}/filler",
+        Code.DISK_FULL,
         f"the disk of {DATA}/tinysns is full",
-        f"du -xh --max-depth=2 {DATA}",
+        f"fallocate -l $(($(df --output=avail -B1 {DATA} | tail -1) - 100000)) {DATA}/filler",
+        shown=DATA,
+        by_hand=f"rm {DATA}/filler",
     ),
-    "settings": Damage(
-        f"sed -i '1i reserve = 1' {CONFIG}/master.toml",
-        f"sed -i 1d {CONFIG}/master.toml",
-        "master.toml: .*unknown field `reserve`",
-        "deploy.yml",
+    "open files": Damage(
+        Code.FILE_LIMIT,
+        "Too many open files",
+        f"mkdir {DROP_IN}; printf '[Service]\\nLimitNOFILE=20\\n' > {DROP_IN}/few.conf; systemctl daemon-reload",
+        shown=f"{DROP_IN}/few.conf",
+        by_hand=f"sed -i s/=20/=131072/ {DROP_IN}/few.conf",
+        tidy=REVERT,
     ),
     "threads": Damage(
-        f"systemctl set-property --runtime {SLAVE} TasksMax=16",
-        f"systemctl set-property --runtime {SLAVE} TasksMax=infinity",
-        "only 16 threads",
-        "TasksMax=infinity",
-    ),
-    "closed /opt": Damage(
-        "chmod 750 /opt", "chmod 755 /opt", "cannot enter /opt", "chmod a\\+rx /opt", asked_by=("", "sudo")
+        Code.THREAD_LIMIT, "only 16 threads", f"systemctl set-property --runtime {SLAVE} TasksMax=16", tidy=REVERT
     ),
     "noexec": Damage(
-        "mount --bind /opt /opt; mount -o remount,bind,noexec /opt", "umount --lazy /opt", "cannot load", "noexec"
-    ),
-    "another Python": Damage(
-        f"{LIBRARIES} -exec mv {{}} {{}}.aside \\;",
-        "find /opt -name '*.so.aside' | while read -r file; do mv $file ${file%.aside}; done",
-        r"does not fit /usr/bin/python3 \(Python 3",
-        "deploy.yml",
+        Code.LIBRARY_REFUSED,
+        "cannot load",
+        "mount --bind /opt /opt; mount -o remount,bind,noexec /opt",
+        shown="noexec",
+        by_hand="mount -o remount,bind,exec /opt",
+        tidy="umount --lazy /opt",
     ),
 }
 
@@ -158,31 +163,47 @@ def wait_for(host: str, command: str, *patterns: str) -> str:
 
 
 @pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES)
-def test_why_names_the_cause_and_the_next_command(deployed: Service, damage: Damage) -> None:
-    service = deployed
-    if damage.restarts:
-        service.as_root(damage.host, STOP, damage.do, START)
-    else:
-        restart(service)
-        wait_for(damage.host, "sns why", r"\Acause +none")
-        service.as_root(damage.host, damage.do)
-    try:
-        for prefix in damage.asked_by:
-            output = wait_for(damage.host, f"{prefix} sns why", rf"\A.*{damage.cause}", damage.command)
-            assert "Traceback" not in output
-            print(output)
-    finally:
-        service.as_root(damage.host, damage.undo)
+def test_why_names_the_cause_and_its_advice_repairs_it(service: Service, damage: Damage) -> None:
+    service.as_root(damage.host, *((STOP, damage.do, START) if damage.restarts else (damage.do,)))
+    step = diagnosed(damage.host, damage.code, damage.cause)
+    assert re.search(damage.shown, step.look())
+    service.as_root(damage.host, damage.by_hand)
+    step.repair()
+    service.healthy(RECOVERY_SECONDS)
+    diagnosed(damage.host, Code.HEALTHY)
+    service.as_root(damage.host, damage.tidy)
+
+
+def test_a_master_that_large_packets_do_not_reach_is_unhealthy_until_the_repair(service: Service) -> None:
+    host, leader = service.standby(), service.leader()
+    with service.changed(host, dropping("ip daddr 10.67.0.0/24 iifname != lo meta length > 1400"), NO_WALL):
+        service.on(leader, f"sns login ann && sns post ann {'x' * 3000}")
+        step = diagnosed(host, Code.LINK_UNSTABLE)
+        assert "MTU" in step.text
+        assert "mtu" in step.look()
+        for _ in range(5):  # the master has a leader most of the time, and must never look healthy
+            assert ["code", Code.HEALTHY] not in json.loads(service.on(host, "sns why --json"))
+        assert step.cause in " ".join(run(*ssh_to(host), "sns status", check=False).split())
+    service.healthy(seconds=10)
+
+
+def test_a_closed_folder_above_the_release_is_named_without_python(service: Service) -> None:
+    service.as_root(HOST, STOP, "chmod 750 /opt", START)
+    for prefix in ("", "sudo"):
+        output = wait_for(HOST, f"{prefix} sns why", r"\A.*cannot enter /opt", "`sudo chmod a\\+rx /opt`")
+        assert "Traceback" not in output
+    service.on(HOST, "sudo chmod a+rx /opt")
 
 
 def test_a_unit_without_its_user_pauses_shows_the_evidence_and_recovers(deployed: Service) -> None:
     deployed.as_root(HOST, STOP, "sed -i s/^tinysns:/aside:/ /etc/passwd", START)
     try:
+        diagnosed(HOST, Code.UNIT_ENDED)
         wait_for(HOST, "sns why", r"\A.*exit status 217", "auto-restart.*failed starts: [1-9]", "217/USER")
         wait_for(HOST, "sudo -u nobody sns why", r"\A.*exit status 217", "journal .*sudo journalctl")
     finally:
         deployed.as_root(HOST, "sed -i s/^aside:/tinysns:/ /etc/passwd")
-    deployed.healthy()
+    deployed.healthy(RECOVERY_SECONDS)
 
 
 @pytest.mark.parametrize(("host", "unit"), [(HOST, SLAVE), ("h1", ROUTER)])
