@@ -32,7 +32,7 @@ COVERED: dict[Code, str] = {
     Code.NOT_ADDED: _OF_MEMBERS,
     Code.REMOVED: _OF_MEMBERS,
     Code.ROUTER_REFUSES: _BY_DEPLOY,
-    Code.NETWORK_CUT: _BY_COMMANDS,
+    Code.VOTERS_DOWN_OR_CUT_OFF: _BY_COMMANDS,
     Code.MEMBERS_DIFFER: _OF_MEMBERS,
     Code.REPLACED: f"{_PLAYBOOKS}::test_the_old_machine_of_a_replaced_host_is_switched_off",
     Code.UNIT_STOPPED: _BY_COMMANDS,

@@ -66,7 +66,7 @@ DAMAGES = {
         host="h1",
     ),
     "firewall": Damage(
-        Code.NETWORK_CUT,
+        Code.VOTERS_DOWN_OR_CUT_OFF,
         "no contact with a leader",
         dropping(f"ip daddr {ADDRESS} ip saddr != {ADDRESS}"),
         by_hand=NO_WALL,
@@ -163,7 +163,9 @@ def wait_for(host: str, command: str, *patterns: str) -> str:
 
 
 @pytest.mark.parametrize("damage", DAMAGES.values(), ids=DAMAGES)
-def test_why_names_the_cause_and_its_advice_repairs_it(service: Service, damage: Damage) -> None:
+def test_why_names_the_cause_and_its_advice_repairs_it(deployed: Service, damage: Damage) -> None:
+    service = deployed  # after a failure, the fixture `service` would wait minutes for health
+    service.healthy()
     service.as_root(damage.host, *((STOP, damage.do, START) if damage.restarts else (damage.do,)))
     step = diagnosed(damage.host, damage.code, damage.cause)
     assert re.search(damage.shown, step.look())
