@@ -18,7 +18,8 @@ from tinysns.runtime.access import no_access, of_folder
 
 NOT_FOLLOWED = {
     Code.OLDER_RELEASE: "its step is the remedy that an earlier release has sent",
-    Code.UNIT_ENDED: "its step depends on the journal",
+    Code.START_FAILED: "its cause is unknown, so its step only looks",
+    Code.VOTERS_UNKNOWN: "its step is that of members_differ, after a look",
     Code.HEALTHY: "there is no problem to cause",
 }
 HAVE_DEFAULTS = {"host", "unit"}
@@ -83,3 +84,5 @@ def test_each_repair_is_followed_by_a_test() -> None:
 def test_the_listed_tests_exist() -> None:
     source = Path(__file__).with_name("test_following.py").read_text()
     assert [name for name in FOLLOWED.values() if f"def {name}(" not in source] == []
+    for file, name in (test.split("::") for test in COVERED.values()):
+        assert f"def {name}(" in (Path(__file__).parents[2] / file).read_text()

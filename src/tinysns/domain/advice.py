@@ -42,7 +42,7 @@ _REPLACE = (
     " -e replace_host={host} -e replace_discard=yes"
 )
 DISK_FIRST = "if `sudo dmesg` shows read errors, repair the disk first. Otherwise,"
-_KEEP_DATA = "delete files, but none in {folder}; if posts fill the disk, see 'Full disks' in docs/operations.md"
+_KEEP_DATA = "delete files, but none in {folder} (if posts fill the disk, see 'Full disks' in docs/operations.md)"
 _JOURNAL = "see `sudo journalctl -u {unit} -n 40` on {host}"
 _WHY = "run `sns why` on {host}"
 _NETWORK = "repair the network and the firewall between the hosts"
@@ -197,7 +197,7 @@ ADVICE = {
     Code.VOTERS_DOWN: Advice("No master leads, because voters are down", "bring back {hosts}"),
     Code.VOTERS_DOWN_OR_CUT_OFF: Advice(
         "Hosts do not answer, and may be cut off",
-        f"start {{hosts}}, or {_NETWORK}",
+        f"start {{hosts}}, or {_NETWORK}; `sns why` on a host shows which",
         "switch on, resume or reconnect {hosts} on the playground's page",
     ),
     Code.NETWORK_CUT: Advice("Hosts run, but cannot reach each other", _NETWORK, _RECONNECT),
