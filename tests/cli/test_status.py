@@ -92,7 +92,7 @@ EXPECTED = {
     "term": 12,
     "problems": [
         "only 0 of 1 voters have reported to the routers",
-        "the master name is not a member; sentence; the master name has stepped aside: problem; "
+        "the master name is not a member; sentence; the master name refuses posts: sentence; "
         "the master name cannot report to a router: sentence; "
         "the slave name reports that its master is state: sentence",
     ],
