@@ -5,7 +5,7 @@ from typing import Any
 
 from ..members.disks import misplaced
 from ..members.variables import host_from
-from .settings import Values
+from .settings import SYSTEM, Values
 
 Facts = Mapping[str, Any]
 """The description of one host, as roles/cluster/files/describe_host.py prints it."""
@@ -58,6 +58,11 @@ def _destroy(settings: Values, facts: Facts) -> Iterator[str]:
                 f"{name} is {settings[name]}, which has files ({other}) but no marker of the service. Nothing was"
                 " removed: correct the setting, or empty that folder yourself."
             )
+    if facts["data_target"] in SYSTEM:
+        yield (
+            f"{settings['tinysns_data']} leads to {facts['data_target']}, which may have other files. Nothing was"
+            " removed: delete the data and the link yourself."
+        )
     if facts["stranded"]:
         yield (
             f"tinysns_data is {settings['tinysns_data']}, and the data is in {facts['stranded']}. Nothing was removed:"
