@@ -350,6 +350,7 @@ def test_destroy_accepts_settings_that_only_an_earlier_release_allowed() -> None
         {"foreign": NO_FOREIGN | {"tinysns_config": "x"}},
         {"stranded": "/a/b"},
         {"data_target": "/mnt"},
+        {"data_target": "/home/ann"},
     ],
 )
 def test_destroy_refuses_folders_that_are_not_those_of_the_service(seen: Facts) -> None:

@@ -5,7 +5,7 @@ from typing import Any
 
 from ..members.disks import misplaced
 from ..members.variables import host_from
-from .settings import SYSTEM, Values
+from .settings import Values, is_shared
 
 Facts = Mapping[str, Any]
 """The description of one host, as roles/cluster/files/describe_host.py prints it."""
@@ -58,7 +58,7 @@ def _destroy(settings: Values, facts: Facts) -> Iterator[str]:
                 f"{name} is {settings[name]}, which has files ({other}) but no marker of the service. Nothing was"
                 " removed: correct the setting, or empty that folder yourself."
             )
-    if facts["data_target"] in SYSTEM:
+    if facts["data_target"] != settings["tinysns_data"] and is_shared(facts["data_target"]):
         yield (
             f"{settings['tinysns_data']} leads to {facts['data_target']}, which may have other files. Nothing was"
             " removed: delete the data and the link yourself."

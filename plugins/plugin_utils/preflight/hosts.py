@@ -135,7 +135,7 @@ def _data(settings: Values, facts: Facts) -> Iterator[str]:
     yield from foreign(settings, facts, "tinysns_runtime")
     target = facts["data_target"]
     if target != data:
-        yield from link_problems(data, target)
+        yield from link_problems(str(data), target)
     parent = str(data).rpartition("/")[0]
     disk = parent if target == data else target
     if facts["unmounted"] and not facts["founded"]:
