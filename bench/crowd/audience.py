@@ -66,7 +66,7 @@ class Audience(Generic[_Crowd]):
         """Send one post of the usual length. Return what a delivery of it costs these processes together."""
         before_ns = sum(map(accounting.cpu_ns, pids))
         self._post_and_wait(time.monotonic(), TEXT_BYTES)
-        time.sleep(_AFTER_POST_SECONDS)
+        time.sleep(_AFTER_POST_SECONDS)  # no event reports that the servers have finished
         return (sum(map(accounting.cpu_ns, pids)) - before_ns) / 1000 / self.count
 
     def without_fault(self, row: str) -> Measure:

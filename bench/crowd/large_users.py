@@ -100,7 +100,7 @@ async def long_pages(row: str, cluster: CrowdCluster, sizes: Sizes) -> Measure:
             began_ms, waits_ms = _cpu_ms(pid), []
             reading = asyncio.gather(*(_read_page(for_long, _MANY) for _ in range(_LONG_PAGES)))
             while not reading.done():
-                await asyncio.sleep(_PAUSE_SECONDS)
+                await asyncio.sleep(_PAUSE_SECONDS)  # else the usual pages would add to the measured work
                 before_ms = _cpu_ms(pid)
                 await _read_page(for_usual, _FEW)
                 waits_ms.append(_cpu_ms(pid) - before_ms)

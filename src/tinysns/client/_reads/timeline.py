@@ -90,7 +90,10 @@ class Subscription:
         return results.decode_batch(Posts.FromString(raw), new_after)
 
     def take_message(self) -> tuple[bytes, int] | None:
-        """Like `take`, but return a serialised Posts, and the position after which its posts are new."""
+        """Return the next serialised Posts, and the position after which its posts are new.
+
+        Return None if the queue is empty. After the last message, raise the error once.
+        """
         if self._unread:
             raw, new_after = self._unread.popleft()
             self._unread_bytes -= len(raw) + _ENTRY_BYTES

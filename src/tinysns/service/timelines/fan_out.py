@@ -3,7 +3,7 @@
 An *offer* puts one item into one queue. A *hand-out* is an item with the audience that it had at its place in the log.
 
 Invariant: each subscription gets its items in log order, because one hand-out ends before the next one begins. So later
-posts wait for a large audience, but calls do not.
+posts wait for a large audience, but a call waits only for some turns.
 
 While a hand-out waits, the timelines of its audience can change:
 
@@ -72,7 +72,7 @@ class FanOut:
             self._budget.count_places(delivery, sum(taken))
             if len(taken) < room:
                 self._release(self._waiting.popleft())
-            room -= max(len(taken), len(hand_out.audience))
+            room -= max(len(taken), len(hand_out.audience))  # followers who get no offer also take time
 
     def drop(self) -> None:
         """Drop all hand-outs, and the queues that would miss them. Their timelines continue from SQLite."""
@@ -85,10 +85,13 @@ class FanOut:
             self._release(self._waiting.pop())
 
     def _subscriptions_for(self, item: Item, audience: Followings) -> Iterator[Subscription]:
-        is_post = isinstance(item, Batch)
-        first = item.posts[0] if isinstance(item, Batch) else item
+        first = item.posts[0] if isinstance(item, Batch) else item  # no follow lies between the posts of a batch
         for following in audience:
-            if is_post if following.spans is None else following.has_followed(first.author, first.position):
+            if following.spans is None:  # it follows the author, and wants no deletions
+                is_concerned = isinstance(item, Batch)
+            else:
+                is_concerned = following.has_followed(first.author, first.position)
+            if is_concerned:
                 yield from [*self._subscriptions.get(following.follower, ())]  # the set can change between two turns
 
     def _release(self, hand_out: _HandOut) -> None:
