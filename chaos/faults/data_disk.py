@@ -10,6 +10,7 @@ _SLOWER, _FILLER = "sns-chaos-slower", "sns-chaos-filler"  # systemd units on th
 _MAX_INODES = 300_000  # a host can create this many in a few seconds
 _INODES_LEFT = 'left=$(df --output=iavail "$mount" | tail -n 1)'
 _LEFT = 'left=$(df --output=avail --block-size=1 "$mount" | tail -n 1)'
+_SYNC_REMOVAL = 'sync "$mount"  # or a power cut could bring the files of the fault back'
 _OWN_DISK = """\
 refuse() { echo "$data $1; this fault needs a separate disk" >&2; exit 1; }
 test "$mount" != / || refuse "is on the root file system"
@@ -57,7 +58,8 @@ test "$left" -lt 1000000"""
 
     def undo(self, place: Place) -> str:
         return f"""systemctl stop {_FILLER} 2>/dev/null || true
-rm -f "$mount/.sns-chaos-1" "$mount/.sns-chaos-2\""""
+rm -f "$mount/.sns-chaos-1" "$mount/.sns-chaos-2"
+{_SYNC_REMOVAL}"""
 
 
 class DiskStall(_OfDisk):
@@ -91,7 +93,8 @@ test "$took" -gt 100"""
     def undo(self, place: Place) -> str:
         return f"""systemctl stop {_SLOWER} 2>/dev/null || true
 fsfreeze --unfreeze "$mount" 2>/dev/null || true
-rm -f "$mount/.sns-chaos-3\""""
+rm -f "$mount/.sns-chaos-3"
+{_SYNC_REMOVAL}"""
 
 
 class DisksSlow(DiskSlow):
@@ -121,4 +124,5 @@ echo "$left inodes are left on $mount"
 test "$left" -lt 10"""
 
     def undo(self, place: Place) -> str:
-        return 'until rm -rf "$mount/.sns-chaos-inodes"; do :; done  # files may still be coming'
+        return f"""until rm -rf "$mount/.sns-chaos-inodes"; do :; done  # files may still be coming
+{_SYNC_REMOVAL}"""

@@ -95,6 +95,23 @@ def test_every_kind_of_fault_is_injected_proved_and_undone(service: Service, rem
                 inject_and_undo(service, remotes, kind)
 
 
+@pytest.mark.parametrize("kind", ["disk-full", "inodes", "disk-slow"])
+def test_a_power_cut_does_not_bring_back_the_files_of_an_undone_fault(
+    service: Service, remotes: Remotes, kind: str
+) -> None:
+    fault, power = FAULTS[kind, "available"], FAULTS["power", "available"]
+    service.as_root("h4", f"systemctl stop {SLAVE}")  # a master's fsync would also save the removal
+    try:
+        fault.inject(remotes, ON_H4, UNDO_SECONDS)
+        service.as_root("h4", f"sync --file-system {DATA}")
+    finally:
+        fault.revert(remotes, ON_H4)
+        power.inject(remotes, ON_H4)
+        power.revert(remotes, ON_H4)
+    service.healthy()
+    assert "sns-chaos" not in service.on("h4", f"sudo ls -A {DATA}")
+
+
 def only_h4(remotes: Remotes, **fields: object) -> Remotes:
     return Remotes(Inventory(remotes.inventory.path, (replace(remotes.inventory.host("h4"), **fields),)))
 
