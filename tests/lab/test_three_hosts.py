@@ -5,7 +5,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -13,9 +12,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from chaos.records.record import read_record
 from tests.ansible.playbook import REPOSITORY, Outcome, play
 from tests.ansible.specs import SET_ALONE, specifications
+from tests.chaos.watching import wait_for_injection
 from tests.lab import census, chaos_run
 from tests.lab.chaos_run import CHAOS, PACE
 from tests.lab.own_lab import Lab
@@ -111,14 +110,11 @@ def test_hosts_undo_their_faults_when_the_runner_is_killed(lab: Lab, three: str,
     command = (REPOSITORY / "lab/hosts", "exec", CHAOS, *words, *PACE, "-o", str(tmp_path))
     with subprocess.Popen(command, cwd=REPOSITORY, stdout=subprocess.DEVNULL) as runner:
         try:
-            while not (faults := [fault for folder in tmp_path.iterdir() for fault in read_record(folder).faults]):
-                assert runner.poll() is None
-                time.sleep(0.05)
+            folder, injected = wait_for_injection(runner, tmp_path)
         finally:
             runner.kill()
     cut_off = "sudo nft list tables | grep -q sns_chaos"  # by a rule of a chaos run
-    lab.run("ssh", faults[0].host, f"{cut_off} && while {cut_off}; do sleep 0.5; done")  # the host's own timer ends it
-    (folder,) = tmp_path.iterdir()
+    lab.run("ssh", injected.host, f"{cut_off} && while {cut_off}; do sleep 0.5; done")  # the host's own timer ends it
     done = subprocess.run((CHAOS, "report", str(folder)), capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (3, "")
     (fault,) = json.loads((folder / "report.json").read_text())["faults"]

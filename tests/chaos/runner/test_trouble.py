@@ -7,7 +7,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -23,6 +22,7 @@ from chaos.records.record import read_record
 from chaos.traffic.helpers import Helper, Watch
 from chaos.traffic.recorded_client import RecordedClient
 from tests.chaos.runner.troubled_clients import Broken, Careless, Refused
+from tests.chaos.watching import wait_for_injection
 from tests.play import running
 
 _RUNNER = (sys.executable, "-c", "from chaos.launch import main; main()")
@@ -111,16 +111,13 @@ def test_a_full_disk_ends_a_run_in_the_middle_of_a_long_fault(
         command = running.as_user(*_RUNNER, *options.split())
         with subprocess.Popen(command, stdout=output, stderr=subprocess.PIPE, text=True) as runner:
             try:
-                while not (found := [path for path in small_disk.glob("2*") if read_record(path).faults]):
-                    assert runner.poll() is None, runner.communicate()
-                    time.sleep(0.05)
+                folder, _ = wait_for_injection(runner, small_disk)
                 children = Path(f"/proc/{runner.pid}/task/{runner.pid}/children").read_text().split()
                 with pytest.raises(OSError, match="No space"):
                     filler.write_bytes(bytes(32 << 20))
                 _, errors = runner.communicate(timeout=240)
             finally:
                 runner.kill()
-        (folder,) = found
         (fault,) = read_record(folder).faults
         assert not list(playground.folder.glob("*/chaos/*.sh")), "each script that undoes a fault removes itself"
     assert runner.returncode == 4
