@@ -44,7 +44,7 @@ def test_a_make_target_gives_its_files_to_the_owner(checkout: Path, ending: str)
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
 def test_a_signal_reaches_the_command_and_its_last_files_go_to_the_owner(checkout: Path, number: int) -> None:
     script = f"trap '{WRITE}; exit 7' INT TERM HUP; read -r line; echo $line; read -r line"
-    command = ("scripts/for_owner", "sh", "-c", script)
+    command = ("env", "--default-signal=HUP", "scripts/for_owner", "sh", "-c", script)  # the tests can run under nohup
     with subprocess.Popen(
         command, cwd=checkout, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
     ) as process:
