@@ -53,6 +53,12 @@ def tier_of(item: pytest.Item) -> str:
     return chosen.args[0] if chosen else tier_of_needs(item)
 
 
+def _weight(item: pytest.Item) -> tuple[int, int]:
+    """Return the index of the tier that the test needs, and the number of its needs in the tier `long`."""
+    long_needs = {name for name, (tier, _) in NEEDS.items() if tier == "long" and item.get_closest_marker(name)}
+    return TIERS.index(tier_of_needs(item)), len(long_needs)
+
+
 class _Guards:
     def __init__(self) -> None:
         self._started: set[str] = set()  # by the running test, apart from basic programs
@@ -117,7 +123,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     chosen = config.getoption("tier") or TIERS
     config.hook.pytest_deselected(items=[item for item in items if tier_of(item) not in chosen])
     items[:] = [item for item in items if tier_of(item) in chosen]
-    needs: dict[Path, int] = {}
+    needs: dict[Path, tuple[int, int]] = {}
     for item in items:
-        needs[item.path] = max(needs.get(item.path, 0), TIERS.index(tier_of_needs(item)))
-    items.sort(key=lambda item: -needs[item.path])
+        needs[item.path] = max(needs.get(item.path, (0, 0)), _weight(item))
+    items.sort(key=lambda item: needs[item.path], reverse=True)
