@@ -6,6 +6,8 @@
     writes to a client that has just left       ends without a line in the log
     raises any other error                      ends with UNKNOWN, and gRPC logs the traceback
 
+If gRPC cannot send the end of a call, it logs an error. runtime/process.py drops that record.
+
 gRPC keeps the last error in the call's context, which makes a cycle with the call's frames and messages. So the errors
 of a call lose their tracebacks once it has ended.
 """

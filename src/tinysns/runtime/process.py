@@ -113,7 +113,17 @@ def set_up_logging(name: str) -> None:
     )
     # gRPC writes a traceback for each unexpected error of a handler, which a client may be able to repeat.
     grpc_log = logging.getLogger("grpc._cython.cygrpc")
+    grpc_log.addFilter(_is_not_a_failed_send)  # first, so that such lines do not use up the limit
     grpc_log.addFilter(LogLimit(grpc_log))
+
+
+def _is_not_a_failed_send(record: logging.LogRecord) -> bool:
+    """Return False for gRPC's report that it could not send the end of a call.
+
+    Usually, the client has just left. A response that is too long also causes it, and the client gets that cause.
+    No interceptor sees this error: gRPC sends a unary response, the status and its own refusals outside the handler.
+    """
+    return not (record.exc_info and type(record.exc_info[1]).__name__ == "ExecuteBatchError")  # a private class
 
 
 async def _feed_watchdog() -> None:
