@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import sqlite3
+from types import SimpleNamespace
 
 import grpc
 import pytest
@@ -12,6 +13,8 @@ from tests.course.conftest import Port
 from tests.service.support import START_NS, Member, NativeTimeline, delay_backlogs, fails, round_trips
 from tests.waiting import until
 from tinysns.course.held_posts import MAX_HELD_BYTES
+from tinysns.course.interfaces import interfaces
+from tinysns.course.texts import SPRING2019
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.wire.csce438.sns_pb2 import Message
 
@@ -245,6 +248,38 @@ async def test_posts_of_a_client_that_hangs_up_are_stored(master: Member, port: 
         await until(lambda: not port.streams._open)
     await until(lambda: stored(master) == ["one\n", "two\n"])
     await until(lambda: not port.streams._pool.writers)
+
+
+@pytest.mark.tier("ci")  # it has the newest Python; a cancellation stays pending only from 3.13 on
+@pytest.mark.parametrize("turns_before_stop", range(6))
+async def test_a_hang_up_during_a_send_leaves_no_cancellation_pending_and_breaks_no_stop(
+    master: Member, port: Port, turns_before_stop: int
+) -> None:
+    hung_up = asyncio.Event()
+
+    async def write(_: bytes) -> None:
+        hung_up.set()
+        call.cancel()
+        raise grpc.aio.InternalError
+
+    async def serve_as_grpc_does() -> None:
+        with contextlib.suppress(grpc.aio.InternalError, asyncio.CancelledError):
+            await port.streams.serve(interfaces(SPRING2019)[0], None, context)
+
+    context = SimpleNamespace(
+        invocation_metadata=lambda: [("username", "follower")],
+        send_initial_metadata=lambda _: asyncio.sleep(0),
+        read=asyncio.Event().wait,
+        write=write,
+    )
+    await master.post("ann", "one")
+    call = asyncio.create_task(serve_as_grpc_does())
+    await hung_up.wait()
+    for _ in range(turns_before_stop):
+        await asyncio.sleep(0)
+    await port.streams.close()
+    await asyncio.wait([call])
+    assert not call.cancelled()
 
 
 async def test_an_orderly_stop_first_stores_the_received_posts(master: Member, port: Port) -> None:

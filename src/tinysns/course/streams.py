@@ -11,7 +11,7 @@ Posts are written through a session (held_posts.py). The timeline is read from a
 """
 
 import asyncio
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from typing import Any
 
 import grpc
@@ -64,16 +64,25 @@ class Streams:
         task = asyncio.current_task()
         assert task is not None
         try:
-            async with asyncio.timeout(None) as self._open[task], asyncio.TaskGroup() as directions:
-                directions.create_task(self._send(interface, user, context), name=f"timeline of {user}")
-                await _read(interface, user, posts, context)
+            async with asyncio.timeout(None) as self._open[task]:  # `close` fails on a timeout that has exited
+                await self._send_and_read(interface, user, posts, context)
         except TimeoutError:  # `close` has ended the stream
             await posts.stored()
             raise _stopping() from None
-        except ExceptionGroup as errors:
-            raise errors.exceptions[0] from None
         finally:
             del self._open[task]
+
+    async def _send_and_read(self, interface: Interface, user: str, posts: HeldPosts, context: Context) -> None:
+        try:
+            async with asyncio.TaskGroup() as directions:
+                directions.create_task(self._send(interface, user, context), name=f"timeline of {user}")
+                await _read(interface, user, posts, context)
+        except ExceptionGroup as errors:
+            # If gRPC has cancelled this task meanwhile, the TaskGroup of Python 3.13 and later cancels it again.
+            # gRPC prints a traceback if the task ends while that cancellation is pending.
+            with suppress(asyncio.CancelledError):
+                await asyncio.sleep(0)
+            raise errors.exceptions[0] from None
 
     async def _send(self, interface: Interface, user: str, context: Context) -> None:
         async with aclosing(self._service.timeline(user, BACKLOG_POSTS, interface.message_of)) as batches:
