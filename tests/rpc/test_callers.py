@@ -7,6 +7,7 @@ import grpc
 import pytest
 
 from tinysns.rpc.callers import ANYBODY, CALLERS, HOST, MAX_REQUEST_BYTES, Guard
+from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER
 
 
@@ -61,6 +62,13 @@ async def test_a_stranger_is_refused_with_the_remedy(peer: str) -> None:
     with pytest.raises(Ended, match="hosts of the cluster only") as ended:
         await answered("/tinysns.v1.Master/FetchState", peer)
     assert ended.value.args[0] is grpc.StatusCode.PERMISSION_DENIED
+
+
+async def test_a_caller_without_an_address_is_not_served_and_not_logged(caplog: pytest.LogCaptureFixture) -> None:
+    with pytest.raises(CallFailed) as failed:
+        await answered("/tinysns.v1.Master/FetchState", "unknown")
+    assert failed.value.code is grpc.StatusCode.CANCELLED
+    assert not caplog.records
 
 
 def test_methods_that_change_the_cluster_or_export_its_data_are_not_public() -> None:

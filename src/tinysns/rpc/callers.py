@@ -18,7 +18,7 @@ from google.protobuf.message import Message
 
 from tinysns import wire
 from tinysns.rpc.call_ends import Handler, function_of, replaced
-from tinysns.rpc.failures import AnyContext, abort
+from tinysns.rpc.failures import AnyContext, CallFailed, abort
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, holder
 from tinysns.runtime.log_limit import LogLimit
 
@@ -134,8 +134,10 @@ def _size_bytes(request: bytes | Message) -> int:
 
 
 def peer_host(context: AnyContext) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
-    """Return the caller's IP address; None for a Unix socket."""
+    """Return the caller's IP address; None for a Unix socket. Raise CallFailed if gRPC reports no address."""
     kind, _, address = context.peer().partition(":")
+    if kind == "unknown":
+        raise CallFailed(grpc.StatusCode.CANCELLED, "CANCELLED", "the call ended before the server could accept it")
     return host_of(unquote(address)) if kind != "unix" else None
 
 
