@@ -35,7 +35,7 @@ from chaos.measures.percentiles import summarise
 from chaos.traffic.helpers import Helper
 from chaos.waiting import NotYet, complete, retry
 from tinysns.client import Limits
-from tinysns.client._links.choosing import LINKS
+from tinysns.client._links.homes import LINKS
 
 VOTERS = 3
 _POSTS_PER_SECOND = 100  # so few that each is a log entry of its own, which is the most expensive case

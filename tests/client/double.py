@@ -19,7 +19,7 @@ import grpc
 from tests.client.model import Model
 from tests.waiting import until
 from tinysns.client import Client
-from tinysns.client._links.choosing import LINKS
+from tinysns.client._links.homes import LINKS
 from tinysns.codec import command_to_wire
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Command, Outcome, Write
@@ -175,7 +175,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.beating, self.cluster_clients = dict[object, bool](), lambda: 0
         self.course_reads = 0
         self.lists = 0
-        self.probes = 0
+        self.health_checks = 0
         self.has_quorum = asyncio.Event()  # cleared: it sends only heartbeats
         self.has_quorum.set()
         self.answers_reads = asyncio.Event()  # cleared: it computes
@@ -305,7 +305,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         return self.model.listing(request.user)
 
     async def GetUsers(self, request: sns_pb2.UsersRequest, context: Context) -> sns_pb2.UserPage:
-        self.probes += request.limit == 1
+        self.health_checks += request.limit == 1
         if self.cluster.is_older:
             await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
         await self._may_serve(context)

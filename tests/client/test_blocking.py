@@ -15,8 +15,8 @@ from tests.client.double import NOWHERE, Cluster, Service
 from tests.router.support import free_address
 from tests.waiting import until
 from tinysns.client import Definite, Limits, Refusal, Route, TimelinePost, Unreachable, Wait, blocking
-from tinysns.client._links import routes
-from tinysns.client._links.routes import Routes
+from tinysns.client._routes import routes
+from tinysns.client._routes.routes import Routes
 from tinysns.client.blocking import BlockingClient
 
 

@@ -83,11 +83,13 @@ def channel(call: Call | None = None) -> Mock:
 
 @each_load
 @pytest.mark.parametrize("is_silent", [True, False])
-async def test_a_probe_of_a_busy_program_fails_only_if_the_server_is_silent(tasks: Tasks, is_silent: bool) -> None:
+async def test_a_health_check_of_a_busy_program_fails_only_if_the_server_is_silent(
+    tasks: Tasks, is_silent: bool
+) -> None:
     on_silence, answer_turns = Mock(), 2 * MAX_TURNS if is_silent else ANSWER_TURNS
     watchdog = Watchdog(channel(), tasks, lambda: turns(answer_turns), on_silence, 1, lambda: TIMEOUT_SECONDS, float)
     with closing(watchdog):
-        watchdog.probe()
+        watchdog.check_health()
         await turns(MAX_TURNS)
     assert on_silence.called == is_silent
 
@@ -129,4 +131,4 @@ async def test_a_program_that_is_paused_during_a_write_sends_it_once(monkeypatch
         await cluster.met_by(client)
         await client.session().login("ada")
         assert [master.streams for master in cluster.masters] == [1, 0, 0]
-        assert not any(link.problem for link in client._masters.connected())
+        assert not any(link.problem for link in client._pool.connected())

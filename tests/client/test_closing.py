@@ -90,7 +90,7 @@ async def timeouts(cluster: Cluster, client: Client) -> object:
     cluster.hang_masters()
     works = client.list("bob"), client.history("bob"), client.user("ada").post("hello"), client.timeline("bob").open()
     errors = await asyncio.gather(*(error_of(asyncio.wait_for(work, 0.05)) for work in works))
-    await until(lambda: any(master.probes for master in cluster.masters))
+    await until(lambda: any(master.health_checks for master in cluster.masters))
     return timeline, errors
 
 

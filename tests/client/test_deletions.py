@@ -8,7 +8,7 @@ from grpc import StatusCode
 from tests.client.conftest import PATIENT
 from tests.client.double import Cluster, Context, Master
 from tinysns.client import Client, Definite, Indefinite, SnsError
-from tinysns.client._links import retrying
+from tinysns.client._links import retry
 from tinysns.rpc.failures import CallFailed, denied
 from tinysns.wire.v1.sns_pb2 import DeletePostReply
 
@@ -34,7 +34,7 @@ async def test_after_a_failed_try_only_a_final_refusal_is_definite(
         await next(waiting).end(context, definite=True)
 
     monkeypatch.setattr(Master, "DeletePost", refuse)
-    monkeypatch.setattr(retrying, "_WAITING_SHARE", 0.0)
+    monkeypatch.setattr(retry, "_WAITING_SHARE", 0.0)
     # After a timeout, the numbered write would be a further try, whose effect is unknown.
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         with pytest.raises(kind, match=str(answers[-1])):
@@ -46,7 +46,7 @@ async def test_a_refusal_is_indefinite_after_a_numbered_try_without_an_answer(mo
         await MEMBER_DOWN.end(context, definite=True)
 
     monkeypatch.setattr(Master, "DeletePost", refuse)
-    monkeypatch.setattr(retrying, "_WAITING_SHARE", 0.0)
+    monkeypatch.setattr(retry, "_WAITING_SHARE", 0.0)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         faults = ["lose the answer"]
         cluster.fault = lambda: faults.pop() if faults else ""

@@ -10,7 +10,7 @@ from tests.client.double import Cluster
 from tests.waiting import until
 from tinysns.client import Client, Limits, Session
 from tinysns.client._links import timing
-from tinysns.client._links.backoff import Backoff, turn_in_crowd
+from tinysns.client._links.retry import Backoff, turn_in_crowd
 from tinysns.domain import pace
 from tinysns.domain.writes import Follow, Login, Post
 
@@ -18,7 +18,7 @@ from tinysns.domain.writes import Follow, Login, Post
 def broken_relations(limits: Limits) -> list[str]:
     """Return the relations between the durations that do not hold with these limits."""
     relations = {
-        "a call outlasts the probe of a silent master, and reaches the next one": (
+        "a call outlasts the health check of a silent master, and reaches the next one": (
             limits.try_seconds + timing.MAX_ANSWER_SECONDS < limits.deadline_seconds
         ),
         "the longest try of a write ends before its deadline": (limits.deadline_seconds > timing.MAX_ANSWER_SECONDS),
@@ -173,12 +173,12 @@ async def test_a_client_that_was_stopped_does_not_blame_its_master(
         aclosing(client.timeline_batches("ada", heartbeat_ms=20)) as batches,
     ):
         await anext(batches)
-        (link,) = (link for link in client._masters.connected() if link.timelines)
-        link.probe()
+        (link,) = (link for link in client._pool.connected() if link.timelines)
+        link.check_health()
         for _ in range(3):  # until the question is on its way
             await asyncio.sleep(0)
         stopped_seconds = 5 * PATIENT.try_seconds
-        await link._watchdog.probed()
+        await link._watchdog.health_checked()
         assert link.ready
         assert not link.problem
 
@@ -202,7 +202,7 @@ async def test_a_client_works_after_a_cancelled_connect(cluster: Cluster, turns:
         client = Client(cluster.router_addresses, limits=PATIENT)
         stack.push_async_callback(client.close)
         connecting = asyncio.create_task(client.connect())
-        while not client._masters._links:  # noqa: ASYNC110  # `until` would miss this turn of the loop
+        while not client._pool.links:  # noqa: ASYNC110  # `until` would miss this turn of the loop
             await asyncio.sleep(0)
         for _ in range(turns):
             await asyncio.sleep(0)

@@ -1,4 +1,4 @@
-"""The link waits, and not its users: it probes once for all, and all work leaves a master together."""
+"""The link waits, and not its users: it checks the health once for all, and all work leaves a master together."""
 
 import asyncio
 import gc
@@ -12,9 +12,8 @@ from tests.waiting import until
 from tinysns.client import Client, Indefinite, Session
 from tinysns.client._links import link as link_module
 from tinysns.client._links import timing
-from tinysns.client._links.backoff import Backoff
 from tinysns.client._links.link import State
-from tinysns.client._links.pauses import Work
+from tinysns.client._links.retry import Backoff, Work
 from tinysns.client._writes.sender import Sender
 from tinysns.domain.writes import Follow, Login, Post
 from tinysns.wire.v1.sns_pb2 import UserPage, UsersRequest
@@ -28,12 +27,12 @@ def refuse(cluster: Cluster, sentence: str = "no contact with a leader") -> None
 
 
 async def all_links_fail(client: Client) -> None:
-    await until(lambda: [link.state for link in client._masters.connected()] == [State.FAILING] * 3)
+    await until(lambda: [link.state for link in client._pool.connected()] == [State.FAILING] * 3)
 
 
-async def some_probes(cluster: Cluster) -> None:
-    before = cluster.leader.probes
-    await until(lambda: cluster.leader.probes >= before + 3)
+async def some_health_checks(cluster: Cluster) -> None:
+    before = cluster.leader.health_checks
+    await until(lambda: cluster.leader.health_checks >= before + 3)
 
 
 async def fail_after_sending(cluster: Cluster, client: Client, sessions: list[Session]) -> None:
@@ -44,12 +43,12 @@ async def fail_after_sending(cluster: Cluster, client: Client, sessions: list[Se
     for session, answer in zip(sessions, answers, strict=True):
         session._expire(*session._outbox._on_the_way.values())
         assert isinstance(answer.exception(), Indefinite)
-    await some_probes(cluster)
+    await some_health_checks(cluster)
 
 
 def count_senders(client: Client) -> int:
     gc.collect()
-    return sum(type(found) is Sender and found._masters is client._masters for found in gc.get_objects())
+    return sum(type(found) is Sender and found._picker is client._picker for found in gc.get_objects())
 
 
 @patient
@@ -57,7 +56,7 @@ async def test_failed_writes_cause_no_work_until_a_master_serves(cluster: Cluste
     await client.session().login("ada")
     await fail_after_sending(cluster, client, [client.session() for _ in range(MANY)])
     streams = [master.streams for master in cluster.masters]
-    await some_probes(cluster)
+    await some_health_checks(cluster)
     assert [master.streams for master in cluster.masters] == streams
     assert sum(task.get_name() == "wait for a link" for task in asyncio.all_tasks()) <= 1
     await until(lambda: gc.collect() >= 0 and not len(client._sessions))
@@ -129,14 +128,14 @@ async def test_a_new_write_does_not_wait_behind_failed_ones_for_the_long_pause_o
 
 
 @patient
-async def test_only_probes_reach_masters_that_refuse(cluster: Cluster, client: Client, session: Session) -> None:
+async def test_only_health_checks_reach_masters_that_refuse(cluster: Cluster, client: Client, session: Session) -> None:
     refuse(cluster)
     calls = [asyncio.ensure_future(client.list("ada"))]
     await all_links_fail(client)
     before = [(master.streams, master.lists, master.timelines) for master in cluster.masters]
     for n in range(MANY):
         calls += map(asyncio.ensure_future, (client.history("ada"), client.list("ada"), client.user(f"u{n}").login()))
-    await some_probes(cluster)
+    await some_health_checks(cluster)
     assert [(master.streams, master.lists, master.timelines) for master in cluster.masters] == before
     refuse(cluster, "")
     await asyncio.gather(*calls)
@@ -149,7 +148,7 @@ async def test_a_new_call_does_not_wait_for_the_long_pause_of_a_crowd(
     monkeypatch.setattr(timing, "CALL_PAUSES_SECONDS", (3600.0, 3600.0))
     refuse(cluster)
     first = asyncio.ensure_future(client.list("ada"))
-    await until(lambda: len(client.connected) == 3 and all(link.problem for link in client._masters.connected()))
+    await until(lambda: len(client.connected) == 3 and all(link.problem for link in client._pool.connected()))
     cluster.elect()
     await all_links_fail(client)
     first.cancel()
@@ -178,7 +177,7 @@ async def test_timelines_leave_a_cut_off_master_that_sends_heartbeats(
         assert (await timeline.get(60)).text == "during the cut"
 
 
-async def test_a_timeline_leaves_a_deposed_leader_whose_earlier_answer_to_a_probe_arrives_late(
+async def test_a_timeline_leaves_a_deposed_leader_whose_earlier_answer_to_a_health_check_arrives_late(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     serve, is_delayed, arrives = Master.GetUsers, asyncio.Event(), asyncio.Event()
@@ -190,12 +189,14 @@ async def test_a_timeline_leaves_a_deposed_leader_whose_earlier_answer_to_a_prob
         return answer
 
     monkeypatch.setattr(Master, "GetUsers", delay_answer)
-    monkeypatch.setattr(link_module, "MASTER_HEARTBEAT_SECONDS", 3600.0)  # a late heartbeat would cause another probe
+    monkeypatch.setattr(
+        link_module, "MASTER_HEARTBEAT_SECONDS", 3600.0
+    )  # a late heartbeat would cause another health check
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         await cluster.met_by(client)
         cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
         async with client.timeline("bob") as timeline:
-            client._masters.connected()[0].probe()
+            client._pool.connected()[0].check_health()
             await is_delayed.wait()
             cluster.leader.refusing = "no contact with a leader"
             cluster.elect()
@@ -211,12 +212,12 @@ async def test_nothing_moves_while_no_master_answers(
 ) -> None:
     monkeypatch.setattr(timing, "SILENT_LINK_SECONDS", 0.0)  # a long list may be on its way, so its link stays
     monkeypatch.setattr(timing, "PACKET_SECONDS", (0.0, 1.0))
-    monkeypatch.setattr(client._masters.timeout, "transfer_seconds", lambda _: 0.0)  # also on a busy machine
+    monkeypatch.setattr(client._pool.timeout, "transfer_seconds", lambda _: 0.0)  # also on a busy machine
     cluster.write(Login("ada"))
     for master in cluster.masters:
         master.has_quorum.clear()
     reading = asyncio.ensure_future(client.list("ada"))
-    spare = client._masters.connected()[1]
+    spare = client._pool.connected()[1]
     await until(lambda: not spare.ready)
     assert [master.lists for master in cluster.masters] == [1, 0, 0]
     cluster.leader.has_quorum.set()
@@ -227,9 +228,9 @@ async def test_a_connection_that_stays_silent_is_replaced(
     cluster: Cluster, client: Client, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(timing, "SILENT_LINK_SECONDS", 0.0)
-    link = client._masters.connected()[0]
+    link = client._pool.connected()[0]
     cluster.leader.hang()
-    link.probe()
+    link.check_health()
     await until(lambda: not link.ready and cluster.leader.address in client.connected)
 
 
@@ -253,8 +254,8 @@ async def test_calls_that_have_waited_go_on_in_the_same_turn_of_the_loop(
     first = asyncio.ensure_future(client.list("ada"))
     await all_links_fail(client)
     waiting = client._waits.waiting("a list")
-    picks = [asyncio.ensure_future(client._masters.pick_for_read(Work.READ, waiting)) for _ in range(MANY)]
-    await some_probes(cluster)
+    picks = [asyncio.ensure_future(client._picker.pick_for_read(Work.READ, waiting)) for _ in range(MANY)]
+    await some_health_checks(cluster)
     first.cancel()  # the next one takes its place
     refuse(cluster, "")
     await picks[1]

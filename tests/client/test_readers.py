@@ -12,10 +12,10 @@ from tests.client.double import Cluster, Master
 from tests.waiting import until
 from tinysns.client import Client, Limits
 from tinysns.client._links import timing
-from tinysns.client._links.choosing import MAX_KNOWN_MASTERS, Choice
+from tinysns.client._links.homes import MAX_KNOWN_MASTERS, Choice
 from tinysns.client._links.link import Link
-from tinysns.client._links.masters import Masters
-from tinysns.client._links.routes import Route
+from tinysns.client._links.pool import Pool
+from tinysns.client.route import Route
 from tinysns.domain import pace
 from tinysns.domain.writes import Follow, Login, Post
 
@@ -29,7 +29,7 @@ class Following:
 
     async def spread_is(self, masters: Iterable[Master], each: int) -> None:
         wanted = {master.address: each for master in masters}
-        links = self.client._masters.connected
+        links = self.client._pool.connected
         await until(lambda: {link.address: link.timelines for link in links() if link.timelines} == wanted)
 
     async def receive_one_more(self) -> None:
@@ -135,7 +135,7 @@ async def test_timelines_return_to_a_reader_that_has_refused_them(cluster: Clust
 async def test_a_timeline_for_chosen_masters_does_not_move(cluster: Cluster) -> None:
     reader = await cluster.add_reader()
     async with following(cluster, 1, only=(cluster.leader.address,)) as bob:
-        assert not any(link.movable for link in bob.client._masters.connected())
+        assert not any(link.movable for link in bob.client._pool.connected())
         assert (cluster.leader.timelines, reader.timelines) == (1, 0)
 
 
@@ -156,7 +156,7 @@ async def test_a_crowd_spreads_over_the_voters_and_writes_to_the_leader(cluster:
     async with AsyncExitStack() as stack:
         crowd = [await stack.enter_async_context(following(cluster, 1)) for _ in range(12)]
         for bob in crowd:
-            (first,) = (master for master in cluster.masters if master.address == bob.client._masters._choice.homes[0])
+            (first,) = (master for master in cluster.masters if master.address == bob.client._pool.choice.homes[0])
             await bob.spread_is([first], 1)
             assert len(bob.client.connected) <= 2
             session = bob.client.session()
@@ -190,7 +190,7 @@ async def test_a_timeline_that_was_cancelled_in_an_outage_does_not_delay_new_lin
         first.refusing = second.refusing = "no contact with a leader"
         await third.kill()
         reading = asyncio.ensure_future(anext(client.timeline("ada")))
-        await until(lambda: len(client._masters.resuming) == 1)
+        await until(lambda: len(client._pool.resuming) == 1)
         reading.cancel()
         errors = await asyncio.gather(reading, return_exceptions=True)  # they keep the frames of the timeline
         await third.start()
@@ -203,13 +203,13 @@ async def test_a_timeline_that_was_cancelled_in_an_outage_does_not_delay_new_lin
 async def test_many_timelines_that_wait_for_the_same_link_use_all_voters(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    connect_to = Masters._connect_to
+    connect_to = Pool.connect_to
 
-    async def slowly(masters: Masters, addresses: Sequence[str], seconds: float) -> None:
-        await connect_to(masters, addresses, seconds)
+    async def slowly(pool: Pool, addresses: Sequence[str], seconds: float) -> None:
+        await connect_to(pool, addresses, seconds)
         await asyncio.sleep(2 * pace.FAILOVER_SECONDS)
 
-    monkeypatch.setattr(Masters, "_connect_to", slowly)
+    monkeypatch.setattr(Pool, "connect_to", slowly)
     cluster.spread = cluster.masters
     async with following(cluster, 3 * pace.FEW_CLIENTS) as bob:
         await bob.spread_is(cluster.masters, pace.FEW_CLIENTS)

@@ -65,7 +65,7 @@ async def abandon_posts(sessions: list[Session]) -> None:
 
 
 def shorten_timeout_of_writes(cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let writes be late soon on the masters that commit nothing. Probes keep their long timeout."""
+    """Let writes be late soon on the masters that commit nothing. Health checks keep their long timeout."""
     slow = [master.address for master in cluster.masters if not master.takes_writes.is_set()]
     monkeypatch.setattr(Link, "timeout_seconds", lambda link: 0.02 if link.address in slow else PATIENT.try_seconds)
     monkeypatch.setattr("tinysns.client._links.watchdog.in_crowd", lambda *_: PATIENT.try_seconds)
@@ -93,7 +93,7 @@ async def test_abandoned_writes_are_not_sent_again_and_again_to_slow_masters(
     sessions = [client.session() for _ in range(10)]
     await abandon_posts(sessions)
     shorten_timeout_of_writes(cluster, session, monkeypatch)
-    await until(lambda: sum(master.probes for master in cluster.masters) >= 20)
+    await until(lambda: sum(master.health_checks for master in cluster.masters) >= 20)
     tries = sorted(item.tries for one in sessions for item in one._outbox._on_the_way.values())
     assert tries[:-1] == [1] * 9
     assert tries[-1] <= len(cluster.masters) + 1

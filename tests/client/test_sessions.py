@@ -64,8 +64,8 @@ async def test_a_list_that_takes_long_is_made_once(monkeypatch: pytest.MonkeyPat
 
     async def take_long(self: Master, request: sns_pb2.ListRequest, context: Context) -> sns_pb2.ListReply:
         asked.append(self.name)
-        client._masters._links[self.address]._watchdog.expect_answer(0.02)
-        await until(lambda: self.probes >= 3)
+        client._pool.links[self.address]._watchdog.expect_answer(0.02)
+        await until(lambda: self.health_checks >= 3)
         return await make(self, request, context)
 
     monkeypatch.setattr(Master, "List", take_long)
@@ -209,7 +209,7 @@ async def test_a_new_route_does_not_end_the_pause_that_an_overloaded_master_has_
     monkeypatch.setattr("tests.client.double.FULL_SECONDS", 3600.0)
     cluster.faults = {"be full": 1.0}
     answer = session.submit(Post("ada", ("too early",)))
-    await until(lambda: any(link.pauses.asked for link in client._masters.connected()))
+    await until(lambda: any(link.pauses.asked for link in client._pool.connected()))
     cluster.faults = {}
     cluster.elect()
     await until(lambda: client.route.term == cluster.term)

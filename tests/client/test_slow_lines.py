@@ -72,7 +72,7 @@ async def test_long_messages_on_a_slow_line_travel_once_in_each_direction(cluste
 
 async def test_a_long_page_gets_the_time_that_a_slow_line_needs(monkeypatch: pytest.MonkeyPatch) -> None:
     async def note_timeout(master: Master, *_: object) -> PostPage:
-        found.append(client._masters._links[master.address].timeout_seconds())
+        found.append(client._pool.links[master.address].timeout_seconds())
         return PostPage()
 
     found = list[float]()

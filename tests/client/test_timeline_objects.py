@@ -119,7 +119,7 @@ async def test_a_timeline_leaves_its_master(cluster: Cluster, client: Client, ho
     if "close" in how:
         assert [post async for post in posts] == []
     del posts
-    await until(lambda: not any(link.timelines for link in client._masters.connected()))
+    await until(lambda: not any(link.timelines for link in client._pool.connected()))
 
 
 async def test_another_thread_ends_a_blocking_loop_and_a_blocking_wait(cluster: Cluster) -> None:
@@ -146,7 +146,7 @@ async def test_a_cancelled_loop_ends_its_timeline_while_its_task_is_kept(cluster
     task = asyncio.create_task(read())
     await until(lambda: cluster.leader.timelines)
     task.cancel()
-    await until(lambda: not any(link.timelines for link in client._masters.connected()))
+    await until(lambda: not any(link.timelines for link in client._pool.connected()))
     assert task.cancelled()
 
 

@@ -57,7 +57,7 @@ def test_the_timeout_stays_raised_only_while_answers_need_it(world: World, timeo
     for _ in range(100):
         world.now += 0.4
         timeout.note_answer("h2", 0.4)
-        timeout.note_answer("h2", 0.002)  # a probe needs no disk
+        timeout.note_answer("h2", 0.002)  # a health check needs no disk
         assert timeout.seconds == 0.8
     for _ in range(5):
         world.now += 1

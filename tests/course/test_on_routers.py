@@ -48,7 +48,7 @@ async def router(
         for rank in (1, 2, 3):
             report(router.routing, rank)
         await router.proxy.connect()
-        await until(lambda: len(router.proxy._masters.connected()) == len(addresses))
+        await until(lambda: len(router.proxy._pool.connected()) == len(addresses))
         yield router
 
 
@@ -58,7 +58,7 @@ def client(router: Router) -> CourseClient:
 
 
 def open_calls(router: Router) -> list[object]:
-    return [call for link in router.proxy._masters._links.values() for call in link.calls]
+    return [call for link in router.proxy._pool.links.values() for call in link.calls]
 
 
 @contextlib.asynccontextmanager
@@ -125,8 +125,8 @@ async def test_a_read_that_takes_long_is_made_once(cluster: Cluster, router: Rou
     first.answers_reads.clear()
     reading = client.call("List", "ann")
     await until(lambda: first.course_reads)
-    router.proxy._masters.connected()[0]._watchdog.expect_answer(0.02)
-    await until(lambda: first.probes >= 3)
+    router.proxy._pool.connected()[0]._watchdog.expect_answer(0.02)
+    await until(lambda: first.health_checks >= 3)
     first.answers_reads.set()
     await reading
     assert [master.course_reads for master in cluster.masters] == [1, 0, 0]
@@ -187,7 +187,7 @@ async def test_a_call_without_a_deadline_times_out_and_reports_if_it_is_definite
             master.refusing = "no contact with a leader"
         else:
             await master.kill()
-    await until(lambda: sent or not router.proxy._masters.connected())
+    await until(lambda: sent or not router.proxy._pool.connected())
     begin = asyncio.get_running_loop().time()
     call = client.call(method, "new", timeout=None)
     if sent:  # a second try shows that the first refusal has arrived
@@ -357,7 +357,7 @@ async def test_a_client_that_goes_away_leaves_nothing_behind_but_its_posts(
     await cluster.start_masters()
     await until(lambda: cluster.posted == ["one\n", "two\n"])
     await until(lambda: not streams._pool.writers)
-    await until(lambda: not any(link.is_busy for link in router.proxy._masters._links.values()))
+    await until(lambda: not any(link.is_busy for link in router.proxy._pool.links.values()))
     assert not waits._since
 
 
@@ -403,7 +403,7 @@ async def test_the_timelines_of_a_lost_master_spread_over_the_others(
     cluster: Cluster, router: Router, client: CourseClient
 ) -> None:
     report(router.routing, 1, streams=100)
-    await until(lambda: router.proxy._masters.route.spread)
+    await until(lambda: router.proxy._pool.route.spread)
     async with contextlib.AsyncExitStack() as stack:
         followers = [await stack.enter_async_context(client.timeline("follower")) for _ in range(6)]
         await cluster.leader.kill()

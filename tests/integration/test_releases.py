@@ -11,7 +11,7 @@ from tests.integration.checks import digests_agree, reported_deletions
 from tests.integration.older_master import OLDER, OLDER_MASTER
 from tests.storage import releases
 from tinysns.client import Client, Definite, TimelinePost, UpgradeNeeded
-from tinysns.client._links import retrying
+from tinysns.client._links import retry
 from tinysns.domain import levels
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 from tinysns.operators import members
@@ -174,7 +174,7 @@ async def test_data_of_0_2_0_needs_all_voters_for_a_deletion_until_its_level_ris
 
         service.stop_slave(standby)
         async with service.client() as hasty:
-            monkeypatch.setattr(retrying, "_WAITING_SHARE", 0.0)
+            monkeypatch.setattr(retry, "_WAITING_SHARE", 0.0)
             with pytest.raises(Definite, match=f"{standby} does not answer"):
                 await hasty.delete_post(first.author, first.position)
             with pytest.raises(Definite, match=f"{standby} does not answer"):

@@ -71,7 +71,7 @@ async def test_a_crowd_spreads_and_the_kill_of_a_standby_moves_only_its_share(se
         standby = next(name for name in service.names if name != leader)
         others = [name for name in service.names if name != standby]
         before = await asyncio.gather(*map(service.master_status, others))
-        # A master's `local_reads` cannot count the openings: it includes the probes that follow any late message.
+        # A master's `local_reads` cannot count the openings: it includes the health checks after any late message.
         with mock.patch.object(Link, "timeline", autospec=True, side_effect=Link.timeline) as opening:
             service.kill_host(standby)
             await session.post("ann", "after")

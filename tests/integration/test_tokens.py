@@ -66,7 +66,7 @@ async def test_one_client_serves_many_registered_users_on_one_stream(service: Lo
         timelines = [user.timeline() for user in users]
         await author.post("hello")
         assert {(await anext(timeline)).text for timeline in timelines} == {"hello"}
-        links = client._masters.connected()
+        links = client._pool.connected()
         assert sum(link.timelines for link in links) == len(users)
         assert {token for link in links for token in (*link._writes, *link._timelines)} == {""}
         assert (await users[0].following_page()).users == (author.name,)
@@ -90,7 +90,7 @@ async def test_the_stream_of_a_long_token_ends_with_its_last_timeline(service: L
             for text in ("before a history", "after it"):
                 await author.post(text)
                 assert (await anext(timeline)).text == (await user.history())[-1].text == text
-        assert {token for link in client._masters.connected() for token in link._timelines} == {""}
+        assert {token for link in client._pool.connected() for token in link._timelines} == {""}
 
 
 async def test_a_token_is_either_refused_or_works_in_every_call(service: LocalCluster, tag: str) -> None:
@@ -105,7 +105,7 @@ async def test_a_token_is_either_refused_or_works_in_every_call(service: LocalCl
             assert await user.delete_post(await user.post("hello", key=token))
             assert await user.history() == [*(await user.timeline_page()).posts]
         await user.post(["x" * (MAX_BATCH_BYTES // MAX_BATCH_POSTS)] * MAX_BATCH_POSTS)
-        for link in client._masters.connected():
+        for link in client._pool.connected():
             link.evict()
             assert not link._writes, "a stream that has ended is not kept"
 

@@ -8,11 +8,12 @@ import pytest
 
 from tests.service.support import Member, fails
 from tests.waiting import until
-from tinysns.client._links.masters import Masters
-from tinysns.client._links.routes import Route
+from tinysns.client._links.picker import Picker
+from tinysns.client._links.pool import Pool
 from tinysns.client._links.timeline_stream import TimelineStream
 from tinysns.client._reads.cursor import Cursor
 from tinysns.client._reads.timeline import State, Subscription
+from tinysns.client.route import Route
 from tinysns.client.waits import Waits
 from tinysns.runtime.tasks import Tasks
 from tinysns.service.timelines import message_size
@@ -118,11 +119,11 @@ async def test_the_library_asks_for_shared_messages_and_reads_all_their_news(
     await master.post("ann", "hello")
     crashes = list[BaseException]()
     tasks = Tasks(crashes.append)
-    masters = Masters(tasks, 60.0)
-    masters.set_route(Route((master.address,)))
+    picker = Picker(Pool(tasks, 60.0))
+    picker.pool.set_route(Route((master.address,)))
     cursors = [Cursor(TimelineRequest(user="follower", until_now=True)) for _ in range(50)]
     cursors += [Cursor(TimelineRequest(user="follower")) for _ in range(20)]
-    queues = [Subscription(masters, Waits(None, 60.0).waiting("a timeline"), cursor, (), "") for cursor in cursors]
+    queues = [Subscription(picker, Waits(None, 60.0).waiting("a timeline"), cursor, (), "") for cursor in cursors]
     try:
         await until(lambda: sum(queue.state is State.ENDED for queue in queues) == 50)
         await until(lambda: all(cursor.request.after_position for cursor in cursors))
@@ -137,6 +138,6 @@ async def test_the_library_asks_for_shared_messages_and_reads_all_their_news(
     finally:
         for queue in queues:
             queue.close()
-        masters.close("the test has ended")
+        picker.close("the test has ended")
         await tasks.stop()
     assert not crashes

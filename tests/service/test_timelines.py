@@ -9,9 +9,10 @@ import pytest
 
 from tests.service.support import Member, NativeTimeline, Writer, delay_backlogs, fails, members
 from tests.waiting import until
-from tinysns.client._links.masters import Masters
-from tinysns.client._links.routes import Route
+from tinysns.client._links.picker import Picker
+from tinysns.client._links.pool import Pool
 from tinysns.client._reads.timeline import batches_of
+from tinysns.client.route import Route
 from tinysns.client.waits import Waits
 from tinysns.domain.names import MAX_NAME_CHARACTERS, MAX_TEXT_BYTES
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, open_channel
@@ -451,17 +452,17 @@ async def test_a_history_ends_for_a_program_that_reads_slower_than_others_post(m
     await master.post("ann", *LONG_TEXTS)
     crashes, texts = list[BaseException](), list[str]()
     tasks = Tasks(crashes.append)
-    masters = Masters(tasks, 60.0)
-    masters.set_route(Route((master.address,)))
+    picker = Picker(Pool(tasks, 60.0))
+    picker.pool.set_route(Route((master.address,)))
     request = sns_pb2.TimelineRequest(user="follower", until_now=True)
     try:
-        async for batch in batches_of(masters, Waits(None, 60.0).waiting("a history"), request):
+        async for batch in batches_of(picker, Waits(None, 60.0).waiting("a history"), request):
             texts += [post.text for post in batch]
             assert len(texts) < 3 * len(LONG_TEXTS), "each new opening has moved the end"
             await master.post("ann", *LONG_TEXTS[: 2 * len(batch)])
             await until(lambda: not master.hub.subscriptions)  # the client closes it, because nothing is read
     finally:
-        masters.close("the test has ended")
+        picker.close("the test has ended")
         await tasks.stop()
     assert texts[: len(LONG_TEXTS)] == LONG_TEXTS
     assert not crashes

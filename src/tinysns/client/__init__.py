@@ -1,6 +1,5 @@
 """The client library: writes that take effect once, timelines that resume, and errors that say what took effect."""
 
-from tinysns.client._links.routes import Route
 from tinysns.client.blocking import BlockingClient
 from tinysns.client.blocking_user import BlockingUser
 from tinysns.client.client import Client
@@ -18,6 +17,7 @@ from tinysns.client.errors import (
 )
 from tinysns.client.limits import Limits
 from tinysns.client.results import DeletedPost, Listing, PostPage, TimelinePost, UserPage
+from tinysns.client.route import Route
 from tinysns.client.session import Session
 from tinysns.client.timeline import BlockingTimeline, Timeline
 from tinysns.client.user import User

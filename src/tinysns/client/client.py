@@ -18,14 +18,16 @@ from types import TracebackType
 from typing import Literal, Self
 from weakref import WeakSet
 
-from tinysns.client._links.lookup import look_up
-from tinysns.client._links.masters import Masters
-from tinysns.client._links.routes import Route, Routes
+from tinysns.client._links.picker import Picker
+from tinysns.client._links.pool import Pool
 from tinysns.client._process import check_loop, enter_process
+from tinysns.client._routes.lookup import look_up
+from tinysns.client._routes.routes import Routes
 from tinysns.client._writes.outbox import Outbox
 from tinysns.client.errors import Unreachable
 from tinysns.client.limits import Limits
 from tinysns.client.reads import Reads
+from tinysns.client.route import Route
 from tinysns.client.session import Session
 from tinysns.client.user import User
 from tinysns.client.waits import Wait, Waits
@@ -77,10 +79,10 @@ class Client(Reads):
         self._check_token(token)
         limits = limits or Limits()
         self._tasks = Tasks(self._crashed)
-        masters = Masters(self._tasks, limits.try_seconds, to_master or opener_for_clients(ca, MASTER))
+        pool = self._pool = Pool(self._tasks, limits.try_seconds, to_master or opener_for_clients(ca, MASTER))
         seconds = limits.notice_seconds
-        waits = Waits(on_wait, seconds) if on_wait else Waits.logged(seconds, lambda: masters.problem)
-        super().__init__(masters, limits, waits, token, self._require_connected)
+        waits = Waits(on_wait, seconds) if on_wait else Waits.logged(seconds, lambda: pool.problem)
+        super().__init__(Picker(pool), limits, waits, token, self._require_connected)
         self._to_router = opener_for_clients(ca, ROUTER)
         self._routes: Routes | None = None
         self._sessions = WeakSet[Session]()  # weak, so that programs need not close each session
@@ -112,7 +114,7 @@ class Client(Reads):
             self._state = "closed"
             for session in list(self._sessions):  # at once: a call that waits must not find only the client closed
                 session.fail("the session was closed before the answer")
-            self._masters.close("the client was closed before the answer")
+            self._picker.close("the client was closed before the answer")
             await self._stop()
             self._loop = None
 
@@ -124,9 +126,9 @@ class Client(Reads):
         self._require_connected()
         try:
             async with TimeLimit(self._limits.deadline_seconds):
-                await self._masters.connect_all()
+                await self._pool.connect_all()
         except TimeoutError:
-            raise Unreachable(self._masters.problem or "cannot connect to a spare master; see `sns status`") from None
+            raise Unreachable(self._pool.problem or "cannot connect to a spare master; see `sns status`") from None
 
     async def __aenter__(self) -> Self:
         return await self.connect()
@@ -138,17 +140,17 @@ class Client(Reads):
 
     @property
     def route(self) -> Route:
-        return self._masters.route
+        return self._pool.route
 
     @property
     def masters(self) -> tuple[str, ...]:
         """The addresses of all known masters, in the order in which the client tries them."""
-        return self._masters.order
+        return self._pool.order
 
     @property
     def connected(self) -> tuple[str, ...]:
         """The addresses of the masters to which this client is connected."""
-        return tuple(link.address for link in self._masters.connected())
+        return tuple(link.address for link in self._pool.connected())
 
     def user(self, name: str, *, token: str | None = None) -> User:
         """Return an object for the calls of one user. This sends nothing, and all users share the connections.
@@ -177,11 +179,11 @@ class Client(Reads):
         try:
             with self._waits.waiting("the connection to the service"):
                 addresses = await look_up(self._routers, self._limits.connect_seconds)
-                masters = self._masters
-                self._routes = Routes(addresses, self._tasks, masters.set_route, self._to_router, masters.until_linked)
+                pool = self._pool
+                self._routes = Routes(addresses, self._tasks, pool.set_route, self._to_router, pool.until_linked)
                 await self._routes.find(self._limits.connect_seconds)
             self._tasks.start("watch the route", self._routes.watch())
-            await self._masters.connect(self._limits.try_seconds)
+            await self._pool.connect(self._limits.try_seconds)
         except BaseException:  # even after a cancellation, no task may keep running
             await self._stop()
             raise
@@ -195,14 +197,14 @@ class Client(Reads):
     def _calls_with(self, token: str) -> tuple[Reads, Session]:
         """Return what a User needs."""
         self._check_token(token)
-        reads = Reads(self._masters, self._limits, self._waits, token, self._require_connected)
+        reads = Reads(self._picker, self._limits, self._waits, token, self._require_connected)
         return reads, self._new_session(SESSION_WINDOW, token, rests=True)
 
     def _new_session(self, window: int, token: str, *, rests: bool) -> Session:
         if self._state == "closed":
             self._require_connected()
         session = Session(
-            self._masters,
+            self._picker,
             self._tasks,
             self._limits,
             self._waits,
@@ -233,4 +235,4 @@ class Client(Reads):
         sentence = f"the client has crashed: {error!r}"
         for session in self._sessions:
             session.fail(sentence)
-        self._masters.close(sentence)
+        self._picker.close(sentence)

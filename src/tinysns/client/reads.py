@@ -10,7 +10,7 @@ from numbers import Integral
 from tinysns.client import results
 from tinysns.client._links.calls import read
 from tinysns.client._links.link import A, Method, Q
-from tinysns.client._links.masters import Masters
+from tinysns.client._links.picker import Picker
 from tinysns.client._reads.cursor import Cursor
 from tinysns.client._reads.timeline import Subscription, batches_of
 from tinysns.client.errors import CursorAhead, Reason, Unreachable, definite, require
@@ -35,9 +35,9 @@ class Reads(Pages):
     """
 
     def __init__(
-        self, masters: Masters, limits: Limits, waits: Waits, token: str, check_connected: Callable[[], None]
+        self, picker: Picker, limits: Limits, waits: Waits, token: str, check_connected: Callable[[], None]
     ) -> None:
-        self._masters, self._limits, self._waits = masters, limits, waits
+        self._picker, self._limits, self._waits = picker, limits, waits
         self._token, self._check_connected = token, check_connected
 
     def timeline(
@@ -59,7 +59,11 @@ class Reads(Pages):
         `only`: read only from these masters ("address:port").
         `from_now`: leave out the posts that exist when the timeline opens. This call does not open it: `async with`,
         `open` or the first read does. You get every post that is sent after `open` has returned.
-        `deletions`: also return a DeletedPost for each post that is deleted after `after_position`.
+        `deletions`: also return a DeletedPost for each post that is deleted after `after_position`. It comes after its
+        post, also after an unfollow. It can come twice, or for a post that you have not received. The service keeps
+        only the newest 10,000. With this option, `cursor` stays at a given `after_position` until the first post, even
+        with `newest` or `from_now`.
+
         The timeline raises Definite for an unknown user, and CursorAhead for a position that this cluster has not
         reached: start again from 0.
         """
@@ -70,7 +74,7 @@ class Reads(Pages):
         def subscribe() -> Subscription:
             self._check_connected()
             request = _request(user, after_position, 1 if from_now else newest, backlog=from_now, deletions=deletions)
-            return Subscription(self._masters, waiting, Cursor(request, skips_backlog=from_now), only, self._token)
+            return Subscription(self._picker, waiting, Cursor(request, skips_backlog=from_now), only, self._token)
 
         unanswered = partial(self._unanswered, waiting, only)
         return Timeline(subscribe, after_position or 0, self._limits.deadline_seconds, unanswered)
@@ -92,7 +96,7 @@ class Reads(Pages):
         self._check_connected()
         request = _request(user, after_position, newest)
         idle_seconds = heartbeat_ms / 1000 if heartbeat_ms else None
-        reading = batches_of(self._masters, self._waiting_for(user), request, only, idle_seconds, self._token)
+        reading = batches_of(self._picker, self._waiting_for(user), request, only, idle_seconds, self._token)
         async with aclosing(reading) as batches:
             async for batch in batches:
                 yield batch
@@ -115,7 +119,7 @@ class Reads(Pages):
         waiting = self._waiting_for(user)
         self._check_connected()
         request = _request(user, after_position, newest, until_now=True)
-        async with aclosing(batches_of(self._masters, waiting, request, only, token=self._token)) as batches:
+        async with aclosing(batches_of(self._picker, waiting, request, only, token=self._token)) as batches:
             while True:
                 try:
                     async with TimeLimit(self._limits.deadline_seconds):
@@ -151,7 +155,7 @@ class Reads(Pages):
         with self._waits.waiting(what) as waiting:
             try:
                 async with TimeLimit(None if limit_seconds == math.inf else limit_seconds):
-                    return await read(self._masters, waiting, method, request, self._token)
+                    return await read(self._picker, waiting, method, request, self._token)
             except TimeoutError:
                 raise self._unanswered(waiting) from None
 
@@ -159,7 +163,7 @@ class Reads(Pages):
         return self._waits.waiting(f"the timeline of {user!r}")
 
     def _unanswered(self, waiting: Waiting, only: Sequence[str] = ()) -> Unreachable:
-        why = waiting.reason or f"tried {', '.join(only or self._masters.order)}"
+        why = waiting.reason or f"tried {', '.join(only or self._picker.pool.order)}"
         return Unreachable(f"no master has answered in time ({why})")
 
 

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager
 from hashlib import sha256
 
-from tinysns.client._links.masters import Masters
+from tinysns.client._links.picker import Picker
 from tinysns.client._writes.outbox import Item, Outbox
 from tinysns.client._writes.pipeline import PostPipeline, each_text
 from tinysns.client._writes.sender import Sender
@@ -45,7 +45,7 @@ class Session:
 
     def __init__(
         self,
-        masters: Masters,
+        masters: Picker,
         tasks: Tasks,
         limits: Limits,
         waits: Waits,
@@ -58,7 +58,7 @@ class Session:
     ) -> None:
         if not 1 <= window <= SESSION_WINDOW:
             raise ValueError(f"window must be 1 to {SESSION_WINDOW} writes, not {window}")
-        self._masters, self._limits, self._outbox, self._window = masters, limits, outbox, window
+        self._picker, self._limits, self._outbox, self._window = masters, limits, outbox, window
         self._on_submit = on_submit
         self._waiting = waits.waiting("a write")
         outbox.token = token
@@ -236,7 +236,7 @@ class Session:
         if len(self._outbox) >= self._window:
             raise RuntimeError("no room in the window: await session.room() before each submit")
         loop = asyncio.get_running_loop()
-        item.since = self._masters.log_index
+        item.since = self._picker.pool.log_index
         seconds = deadline_seconds or self._limits.deadline_seconds
         timer = None if seconds == math.inf else loop.call_later(seconds, self._expire, item)
 
@@ -292,7 +292,7 @@ class Session:
         return Unreachable(f"the service has not answered earlier writes in time{self._because()}")
 
     def _because(self) -> str:
-        reason = self._waiting.reason or self._masters.problem
+        reason = self._waiting.reason or self._picker.pool.problem
         return f" ({reason})" if reason else ""
 
 

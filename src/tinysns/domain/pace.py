@@ -5,7 +5,7 @@ one budget, CLIENTS_PER_SECOND. One master counts each client, and the routers p
 
 Ten clients get five heartbeats a second, and a thousand get one in 30 to 60 s. After a failover, a thousand spread
 their new links and their retries over 20 s. A crowd would therefore notice a master that hangs late. It learns of the
-hang from its routers instead (client/_links/lookout.py).
+hang from its routers instead (client/_routes/lookout.py).
 """
 
 import math

@@ -12,7 +12,7 @@ from typing import Self
 import grpc
 
 from tinysns.client._links.reasons import reason
-from tinysns.client._links.retrying import Refusals
+from tinysns.client._links.retry import Refusals
 from tinysns.client.errors import Definite, Indefinite, Unreachable, UpgradeNeeded
 from tinysns.domain.membership import Part
 from tinysns.operators.status import Call, ClusterStatus, MasterState, Reply, Request, cluster_status

@@ -9,8 +9,8 @@ from typing import Any, TypeVar
 import grpc
 from google.protobuf.message import Message
 
-from tinysns.client._links.lookup import look_up
 from tinysns.client._links.reasons import no_router_answers, reason
+from tinysns.client._routes.lookup import look_up
 from tinysns.client.errors import Indefinite, Unreachable
 from tinysns.domain.problems import Code, Problem
 from tinysns.operators import older

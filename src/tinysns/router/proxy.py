@@ -15,16 +15,10 @@ from contextlib import aclosing
 
 import grpc
 
-from tinysns.client._links.calls import read
-from tinysns.client._links.link import Link
-from tinysns.client._links.masters import Masters
-from tinysns.client._links.routes import decode
-from tinysns.client._links.stream import FAILURES
-from tinysns.client._reads.cursor import Cursor
-from tinysns.client._reads.timeline import State, Subscription
-from tinysns.client._writes.outbox import Outbox
+from tinysns.client._proxy import FAILURES, Cursor, Link, Outbox, Picker, Pool, State, Subscription, read
 from tinysns.client.errors import Definite, SnsError
 from tinysns.client.limits import Limits
+from tinysns.client.route import decode
 from tinysns.client.session import Session
 from tinysns.client.waits import Waits
 from tinysns.course.interfaces import Interface
@@ -40,7 +34,7 @@ from tinysns.rpc.tls import opener_to_members
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import HasTimelineRequest, TimelineRequest
 
-# Further reads wait here. At a master, thousands would all be late, and their answers would delay the probes.
+# Further reads wait here. At a master, thousands would all be late, and their answers would delay the health checks.
 MAX_RUNNING_READS = 32
 
 
@@ -52,7 +46,8 @@ class Proxy:
         to_master = opener_to_members(routing.settings.tls, routing.settings.members, MANY_CALLS)
         self._limits = Limits(deadline_seconds=math.inf)
         self._waits = Waits(None, self._limits.notice_seconds)
-        self._masters = Masters(tasks, self._limits.try_seconds, to_master, keeps_all=True)
+        self._pool = Pool(tasks, self._limits.try_seconds, to_master, keeps_all=True)
+        self._picker = Picker(self._pool)
         self._wanted = False
         self._connected = asyncio.Event()
         self._reads = asyncio.Semaphore(MAX_RUNNING_READS)
@@ -69,7 +64,7 @@ class Proxy:
         if not self._wanted:
             self._wanted = True
             self._tasks.start("proxy: route", self._follow_route())
-        self._masters.note_log_index(self._routing.table.log_index)
+        self._pool.note_log_index(self._routing.table.log_index)
         if not self._connected.is_set():
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(self._limits.try_seconds):
@@ -77,7 +72,7 @@ class Proxy:
 
     def session(self) -> "_ProxySession":
         outbox = Outbox(random_session, insists=True)
-        session = Session(self._masters, self._tasks, self._limits, self._waits, outbox, window=1, rests=True)
+        session = Session(self._picker, self._tasks, self._limits, self._waits, outbox, window=1, rests=True)
         return _ProxySession(self.connect, session)
 
     async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
@@ -95,12 +90,12 @@ class Proxy:
                 return False
 
         await self.connect()
-        return any(await asyncio.gather(*map(ask, self._masters.connected())))
+        return any(await asyncio.gather(*map(ask, self._pool.connected())))
 
     async def timeline(self, user: str, newest: int, message_of: MessageOf) -> AsyncGenerator[Iterable[bytes], None]:
         await self.connect()
         cursor = Cursor(TimelineRequest(user=user, newest=newest, backlog=True))
-        subscription = Subscription(self._masters, self._waits.waiting("a timeline"), cursor, (), "")
+        subscription = Subscription(self._picker, self._waits.waiting("a timeline"), cursor, (), "")
         self._count_timelines(1)
         is_backlog = True
         try:
@@ -137,11 +132,11 @@ class Proxy:
         with self._waits.waiting("a call") as waiting:
             try:
                 async with self._turn(seconds):
-                    return await read(self._masters, waiting, method, request)
+                    return await read(self._picker, waiting, method, request)
             except Definite as e:
                 raise _error_of_master(e) from None
             except TimeoutError:
-                why = waiting.reason or self._masters.problem
+                why = waiting.reason or self._pool.problem
                 sentence = f"no master has answered within {seconds:.3g} s ({why}); try again"
                 raise CallFailed(grpc.StatusCode.UNAVAILABLE, "NO_MASTER", sentence, definite=True) from None
 
@@ -175,9 +170,9 @@ class Proxy:
     async def _follow_route(self) -> None:
         async with aclosing(self._routing.routes()) as routes:
             async for route in routes:
-                self._masters.set_route(decode(route))
+                self._pool.set_route(decode(route))
                 if not self._connected.is_set():
-                    await self._masters.connect(self._limits.try_seconds)
+                    await self._pool.connect(self._limits.try_seconds)
                     self._connected.set()
 
 

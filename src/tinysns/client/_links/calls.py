@@ -3,15 +3,14 @@
 from collections.abc import Callable
 
 from tinysns.client._links.link import A, Method, Q
-from tinysns.client._links.masters import Masters
-from tinysns.client._links.pauses import Work
-from tinysns.client._links.retrying import raise_if_final
+from tinysns.client._links.picker import Picker
+from tinysns.client._links.retry import Work, raise_if_final
 from tinysns.client._links.stream import FAILURES
 from tinysns.client.waits import Waiting
 
 
 async def read(
-    masters: Masters,
+    picker: Picker,
     waiting: Waiting,
     method: "Method[Q, A]",
     request: Q,
@@ -25,7 +24,7 @@ async def read(
     the error of each failed try, and may raise.
     """
     while True:
-        link = await masters.pick_for_read(work, waiting)
+        link = await picker.pick_for_read(work, waiting)
         try:
             answer = await link.call(method, request, token)
         except FAILURES as e:

@@ -2,11 +2,11 @@
 
     CONNECTING ---> SERVING <---> FAILING        each of them ---> OVER
 
-The link checks its master for all its users. After a failure, or if anything is late, it sends a *probe*: the shortest
-linearizable read. Only a master that runs, reaches a quorum and applies the log can answer it.
+The link checks its master for all its users. After a failure, or if anything is late, it sends a *health check*: the
+shortest linearizable read. Only a master that runs, reaches a quorum and applies the log can answer it.
 
 gRPC would reconnect by itself, but it waits at least 100 ms. If a process is stopped, gRPC shows its channel as ready
-for a minute. So a link ends if its connection fails or stays silent, and masters.py opens the next one.
+for a minute. So a link ends if its connection fails or stays silent, and pool.py opens the next one.
 
 gRPC keeps its sockets and threads while a channel or call exists, even a closed one. Programs can hold a link for long,
 in a timeline, a session or an error. So a link drops its channel when it ends, and only its own tasks hold calls.
@@ -24,8 +24,7 @@ import grpc
 from grpc import ChannelConnectivity
 
 from tinysns.client._links import timing
-from tinysns.client._links.backoff import turn_in_crowd
-from tinysns.client._links.pauses import Pauses, Work
+from tinysns.client._links.retry import Pauses, Work, turn_in_crowd
 from tinysns.client._links.stream import MAX_MESSAGE_TOKEN_CHARACTERS, Failure, LinkLost
 from tinysns.client._links.timeline_stream import PAGE_BYTES, OpenTimeline, TimelineStream
 from tinysns.client._links.timeout import Timeout, silent_link_seconds
@@ -51,9 +50,9 @@ _CONNECT_ROUND_TRIPS = 2  # at least: one for TCP, and one for HTTP/2
 class State(Enum):
     CONNECTING = auto()
     SERVING = auto()
-    """It takes all work that is not paused (pauses.py)."""
+    """It takes all work that is not paused (retry.py)."""
     FAILING = auto()
-    """The last probe was refused, or is late. It takes no work, and probes until the master answers."""
+    """The last health check was refused, or is late. It takes no work, and checks again until the master answers."""
     OVER = auto()
 
 
@@ -66,7 +65,7 @@ class Owner(Protocol):
 
     def on_state(self, link: "Link") -> None: ...
 
-    def on_probe_answered(self) -> None: ...
+    def on_health_check_passed(self) -> None: ...
 
     def notify(self) -> None: ...
 
@@ -83,13 +82,13 @@ class Link:
         """the last failure, for people"""
         self.failed_at: dict[Work, float] = {}
         self.timelines = 0  # number of open ones
-        self.is_counted = False  # whether its master counts this client; see Masters.note_timeline
+        self.is_counted = False  # whether its master counts this client; see Pool.note_timeline
         self.movable = set[OpenTimeline]()  # those that may continue on another master
         self.calls: dict[asyncio.Task[Any], int] = {}  # with the bytes to expect of each answer
         self._loop = asyncio.get_running_loop()
         self.used_at = self._loop.time()
         """when it was opened, or when a call last used it"""
-        self._silent_since: float | None = None  # when a probe became late, if no message has arrived after that
+        self._silent_since: float | None = None  # when a health check became late, if no message has arrived after that
         self._channel = channel
         self._tasks = tasks
         self._owner = owner
@@ -107,7 +106,7 @@ class Link:
             self.timeout_seconds,
             owner.crowd_seconds,
         )
-        self.pauses = Pauses(tasks, self._watchdog.probed, self._on_pause_end)
+        self.pauses = Pauses(tasks, self._watchdog.health_checked, self._on_pause_end)
         self._running = tasks.start(f"link to {address}", self._run())
         self._running.add_done_callback(self._on_run_end)  # it can be cancelled before it starts
 
@@ -173,7 +172,7 @@ class Link:
     async def call(self, method: "Method[Q, A]", request: Q, token: str = "") -> A:
         """Return the answer to a read. Raise one of FAILURES.
 
-        Wait as long as the master answers probes. Another master would need the same time.
+        Wait as long as the master answers health checks. Another master would need the same time.
         """
         if self.state is not State.SERVING:
             raise LinkLost("does not answer")
@@ -206,8 +205,8 @@ class Link:
         """Return how long the master may make no progress. Each answer can wait behind the messages on their way."""
         return self._timeout.seconds + self._transfer_seconds()
 
-    def probe(self) -> None:
-        self._watchdog.probe()
+    def check_health(self) -> None:
+        self._watchdog.check_health()
 
     def describe(self, error: Failure) -> str:
         if isinstance(error, LinkLost):
@@ -270,7 +269,7 @@ class Link:
         return size_bytes
 
     async def _ask(self) -> None:
-        """Make a probe, and change the state by its result."""
+        """Make a health check, and change the state by its result."""
         began = self._loop.time()
         transfer_seconds = self._transfer_seconds()
         try:
@@ -281,10 +280,10 @@ class Link:
         finally:
             self._silent_since = None
         self._timeout.note_answer(self.address, self._loop.time() - began - transfer_seconds)
-        self.pauses.note_success(Work.PROBE)
+        self.pauses.note_success(Work.HEALTH_CHECK)
         if self.state is State.FAILING:
             self._become(State.SERVING)
-        self._owner.on_probe_answered()
+        self._owner.on_health_check_passed()
 
     def _on_silence(self) -> None:
         if self._silent_since is None:
@@ -298,7 +297,7 @@ class Link:
 
     def _on_pause_end(self) -> None:
         if self.state is State.FAILING:
-            self.pauses.begin(Work.PROBE, self._owner.crowd_seconds())
+            self.pauses.begin(Work.HEALTH_CHECK, self._owner.crowd_seconds())
         else:
             self._owner.notify()
 
@@ -334,7 +333,7 @@ class Link:
     def _become_failing(self, error: Failure) -> None:
         self.problem = self.describe(error)
         if self.state is State.SERVING:
-            self.pauses.begin(Work.PROBE, self._owner.crowd_seconds())
+            self.pauses.begin(Work.HEALTH_CHECK, self._owner.crowd_seconds())
             self._become(State.FAILING)
 
     def _end(self) -> None:

@@ -2,7 +2,7 @@
 
 As in TCP, it follows real answers, and doubles when it expires. It is the longest of three times:
 
-    the floor      `Limits.try_seconds`
+    the minimum    `Limits.try_seconds`
     the line       two round trips, of the shortest one that the client has seen
     the masters    what two different masters have needed in the last seconds
 
@@ -11,6 +11,7 @@ master that alone is slow.
 
 Long messages get more time, because gRPC shows nothing of a message until all of it has arrived. Even the slowest TCP
 connection carries a packet in each round trip. So this time is long on a far line, and nearly 0 on a local network.
+A far client can wait 9 s for a large page from a master that hangs, unless a router reports the hang.
 """
 
 import math
@@ -63,7 +64,7 @@ class Timeout:
         self._round_trip_seconds = min(seconds, self._round_trip_seconds or math.inf)
 
     def note_answer(self, master: str, seconds: float) -> None:
-        """Record how long a write or a probe has waited, without `transfer_seconds`."""
+        """Record how long a write or a health check has waited, without `transfer_seconds`."""
         self._note_need(master, _MARGIN * seconds, is_alone=False)
 
     def note_expiry(self, master: str) -> None:

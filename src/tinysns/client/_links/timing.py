@@ -1,8 +1,8 @@
 """All durations of the client. Programs can set only those in limits.py; the servers' are in domain/pace.py."""
 
-# -- retries (backoff.py): the first pause, and the longest one outside a crowd ----------------------------------------
+# -- retries (retry.py): the first pause, and the longest one outside a crowd ----------------------------------------
 
-CALL_PAUSES_SECONDS = 0.005, 0.2  # of a link whose master has failed a call or a probe
+CALL_PAUSES_SECONDS = 0.005, 0.2  # of a link whose master has failed a call or a health check
 ROUTER_PAUSES_SECONDS = 0.02, 0.5  # after each router has failed
 DIAL_PAUSES_SECONDS = 0.05, 2.0  # after a link has ended
 MOVE_PAUSES_SECONDS = 0.1, 30.0  # before timelines move to their home; it grows while that refuses them
@@ -18,10 +18,10 @@ PROMPT_BATCH_SECONDS = 1.0  # `post_all` puts more bytes in flight while its bat
 # -- masters -----------------------------------------------------------------------------------------------------------
 
 PREFERRED_MASTER_SECONDS = 0.02  # how long a new client waits for the preferred master once another one is connected
-SILENT_LINK_SECONDS = 2.0  # a connection is replaced if it stays silent for so long after the timeout of a probe
+SILENT_LINK_SECONDS = 2.0  # a connection is replaced if it stays silent for so long after the timeout of a health check
 IDLE_LINK_SECONDS = 10.0  # a third link is closed after so long without calls
 IDLE_STREAM_SECONDS = 10.0  # without writes, their stream is closed: it takes 30 KiB on each side, and opens in 1 ms
-KEPT_WRITES_SECONDS = 10.0  # between two probes of a slow master that has only abandoned writes (resends.py)
+KEPT_WRITES_SECONDS = 10.0  # between two health checks of a slow master that has only abandoned writes (resends.py)
 AVOID_SECONDS = 10.0  # for so long, work prefers other masters to one that has failed it, unless the term changes
 
 # -- routers -----------------------------------------------------------------------------------------------------------

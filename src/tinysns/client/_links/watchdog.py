@@ -1,8 +1,8 @@
 """Notice a master or router that makes no progress while its connection stays open.
 
 Each message of the server says when the next one is due. If that one is late, or the answer to a call, the watchdog
-sends a *probe*, which is a cheap call. The server fails if neither its answer nor any other one arrives in time. So a
-busy server that still answers anything keeps its clients.
+sends a *health check*, which is a cheap call. The server fails if neither its answer nor any other one arrives in time.
+So a busy server that still answers anything keeps its clients.
 
 The watchdog watches connections, not timelines. A timeout for each timeline would cancel slow openings and repeat them,
 which makes them slower. gRPC's keepalive is no substitute: the client chooses its pace, and it does not notice a master
@@ -46,8 +46,8 @@ async def _take_earlier_events(channel: grpc.aio.Channel) -> None:
 class Watchdog:
     """Watches one connection, until `close`.
 
-    `ask`: makes the probe, on `channel`. An error counts as an answer.
-    `on_silence`: called after each timeout in which a probe waits and no answer arrives.
+    `ask`: makes the health check, on `channel`. An error counts as an answer.
+    `on_silence`: called after each timeout in which a health check waits and no answer arrives.
     `heartbeat_seconds`: the shortest interval of this kind of server.
     `timeout_seconds`: returns how long a server with few clients may take to answer.
     `crowd_seconds`: returns the current `Route.crowd_seconds`. A crowd allows its servers more time.
@@ -71,7 +71,7 @@ class Watchdog:
         self._heartbeat_due = self._answer_due = math.inf
         self._call_seconds = math.inf  # the time for the answer to a call
         self._checking: asyncio.Task[None] | None = None
-        self._needs_next_probe = False
+        self._needs_next_check = False
         self._closed = False
         self.answers = 0
 
@@ -106,13 +106,13 @@ class Watchdog:
             self._answer_due = self._alarm.now() + self._call_seconds
         self._plan()
 
-    def probe(self) -> None:
-        """Send a probe. If one is on its way, send the next after it: its answer may be older than this call."""
-        self._needs_next_probe = True
+    def check_health(self) -> None:
+        """Send a health check. If one is on its way, send the next after it: its answer may be older than this call."""
+        self._needs_next_check = True
         self._start_check()
 
-    async def probed(self) -> None:
-        """Wait for the end of a probe. Send one, unless one is on its way."""
+    async def health_checked(self) -> None:
+        """Wait for the end of a health check. Send one, unless one is on its way."""
         self._start_check()
         if self._checking is not None:
             await asyncio.wait((self._checking,))
@@ -136,11 +136,11 @@ class Watchdog:
 
     def _start_check(self) -> None:
         if self._checking is None and not self._closed:
-            self._checking = self._tasks.start("probe", self._check())
+            self._checking = self._tasks.start("health check", self._check())
 
     async def _check(self) -> None:
-        self._needs_next_probe = False
-        asking = self._tasks.start("wait for the answer to a probe", self._ask_once())
+        self._needs_next_check = False
+        asking = self._tasks.start("wait for the answer to a health check", self._ask_once())
         try:
             while not asking.done():
                 if await self._is_silent(asking):
@@ -149,11 +149,11 @@ class Watchdog:
             asking.cancel()
             self._checking = None
         self.note_message()
-        if self._needs_next_probe:
+        if self._needs_next_check:
             self._start_check()
 
     async def _is_silent(self, asking: asyncio.Task[None]) -> bool:
-        """Wait for one timeout, or for the end of the probe."""
+        """Wait for one timeout, or for the end of the health check."""
         answers = self.answers
         began = self._alarm.now()
         seconds = 0.0

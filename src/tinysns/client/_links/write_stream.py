@@ -54,7 +54,7 @@ class Carrier(Protocol):
 
     def timeout_seconds(self) -> float: ...
 
-    def probe(self) -> None: ...
+    def check_health(self) -> None: ...
 
     def on_writes_answered(self, waited_seconds: float, round_trip_seconds: float) -> None: ...
 
@@ -161,7 +161,7 @@ class WriteStream(Stream[Commands, Answers]):
     def _on_due(self) -> None:
         if not self._unanswered:
             return self._note_progress() if self.is_busy else self.end(LinkLost("is not used"))
-        self._link.probe()
+        self._link.check_health()
         self._keeps_late_writes = all(writer.can_wait for writer in self._writers())
         if self._keeps_late_writes:
             return self._alarm.set(timing.KEPT_WRITES_SECONDS)

@@ -6,7 +6,7 @@ cursor (cursor.py) stands after the last message in the queue, so a failover doe
     MOVING <---> RECEIVING ---> FULL ---> MOVING        each of them ---> ENDED
 
 A timeline has a task only while it is MOVING. It makes no pause, and may take any time to open, while its master
-answers probes (link.py).
+answers health checks (link.py).
 """
 
 import asyncio
@@ -17,9 +17,8 @@ from enum import Enum, auto
 
 from tinysns.client import results
 from tinysns.client._links.link import Link
-from tinysns.client._links.masters import Masters
-from tinysns.client._links.pauses import Work
-from tinysns.client._links.retrying import raise_if_final
+from tinysns.client._links.picker import Picker
+from tinysns.client._links.retry import Work, raise_if_final
 from tinysns.client._links.stream import Failure, OpenAgain
 from tinysns.client._links.timeline_stream import End, OpenTimeline
 from tinysns.client._reads.cursor import Cursor
@@ -53,10 +52,10 @@ class Subscription:
 
     _link: Link  # the last one that got the request
 
-    def __init__(self, masters: Masters, waiting: Waiting, cursor: Cursor, only: Sequence[str], token: str) -> None:
+    def __init__(self, picker: Picker, waiting: Waiting, cursor: Cursor, only: Sequence[str], token: str) -> None:
         self.cursor = cursor
         self.state = State.MOVING
-        self._masters = masters
+        self._picker = picker
         self._waiting = waiting
         self._only = only
         self._token = token
@@ -71,7 +70,7 @@ class Subscription:
         self._has_caught_up = False  # whether `_link` has sent all stored posts
         cursor.request.quiet = True
         if not cursor.request.until_now:
-            masters.expect_timelines()
+            picker.pool.expect_timelines()
         waiting.begin()
         self._become_moving()
 
@@ -164,7 +163,7 @@ class Subscription:
             if self.cursor.is_at_end:
                 self._become_ended()
             else:
-                self._become_receiving(await self._masters.pick_for_timeline(self._waiting, self._only))
+                self._become_receiving(await self._picker.pick_for_timeline(self._waiting, self._only))
         except Exception as e:  # the consumer raises it
             self._become_ended(e)
 
@@ -174,7 +173,7 @@ class Subscription:
         self._link = link
         self._is_first_message = True
         self._has_caught_up = False
-        self._masters.note_timeline(link)
+        self._picker.pool.note_timeline(link)
         opening = link.timeline(self.cursor.request, self._token, is_pinned=bool(self._only))
         timeline = self._on_link.enter_context(opening)
         timeline.receiver = self
@@ -196,17 +195,17 @@ class Subscription:
         if not self._waiting.has_begun:
             self._waiting.begin()
         if not self._only:
-            self._masters.resuming.add(self._waiting)
+            self._picker.pool.resuming.add(self._waiting)
         self._waiting.reason = self._link.describe(failure)
         self._link.note_failure(Work.TIMELINE, failure)
 
     def _end_waiting(self) -> None:
-        self._masters.resuming.discard(self._waiting)
+        self._picker.pool.resuming.discard(self._waiting)
         self._waiting.end()
 
 
 async def batches_of(
-    masters: Masters,
+    picker: Picker,
     waiting: Waiting,
     request: TimelineRequest,
     only: Sequence[str] = (),
@@ -221,7 +220,7 @@ async def batches_of(
     Raise Definite for an unknown user, and CursorAhead for a cursor that the cluster has not reached. The cause is the
     master's error.
     """
-    with closing(Subscription(masters, waiting, Cursor(request), only, token)) as subscription:
+    with closing(Subscription(picker, waiting, Cursor(request), only, token)) as subscription:
         while True:
             if (batch := subscription.take()) is not None:
                 yield batch

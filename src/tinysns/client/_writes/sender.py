@@ -4,7 +4,7 @@ A write is *in flight* from its first sending until its answer. An *attempt* sen
 all writes in flight, in order and with their old numbers. Two masters may so get the same write, which takes effect
 only once (outbox.py).
 
-A sender has no timer and makes no pause. Its stream ends if an answer is late, and masters.py names the next link.
+A sender has no timer and makes no pause. Its stream ends if an answer is late, and picker.py names the next link.
 Writes in flight are also sent again if their callers have given up, but then only in their turn (resends.py).
 
     state       event                                  next state
@@ -29,8 +29,8 @@ from enum import Enum, auto
 
 from tinysns.client import results
 from tinysns.client._links.link import Link
-from tinysns.client._links.masters import Masters
-from tinysns.client._links.retrying import Refusals, too_old
+from tinysns.client._links.picker import Picker
+from tinysns.client._links.retry import Refusals, too_old
 from tinysns.client._links.stream import Failure, OpenAgain
 from tinysns.client._links.write_stream import WriteStream
 from tinysns.client._writes import unnumbered
@@ -69,7 +69,7 @@ class Sender:
 
     def __init__(
         self,
-        masters: Masters,
+        picker: Picker,
         tasks: Tasks,
         outbox: Outbox,
         waiting: Waiting,
@@ -89,7 +89,7 @@ class Sender:
         """It is set when a write leaves the outbox."""
         self.queued = 0
         """How many callers wait for room in the outbox. The session counts them."""
-        self._masters = masters
+        self._picker = picker
         self._tasks = tasks
         self._outbox = outbox
         self._waiting = waiting
@@ -106,7 +106,7 @@ class Sender:
         if self.state in _ON_A_STREAM:
             assert self._stream is not None
             self._stream.wake(self)
-        elif self.state is State.RESTING or (self.state is not State.DELETING and self in self._masters.resends):
+        elif self.state is State.RESTING or (self.state is not State.DELETING and self in self._picker.resends):
             self._start()
 
     def note_caller_gone(self) -> None:
@@ -117,7 +117,7 @@ class Sender:
     def close(self) -> None:
         self._become(State.CLOSED)
         self.link = self._stream = None
-        self._masters.resends.leave(self)
+        self._picker.resends.leave(self)
 
     # -- called by the stream ------------------------------------------------------------------------------------------
 
@@ -143,7 +143,7 @@ class Sender:
 
     def on_answer(self, answer: sns_pb2.Answer) -> None:
         outbox = self._outbox
-        self._masters.note_log_index(entry_of(answer.position))
+        self._picker.pool.note_log_index(entry_of(answer.position))
         outbox.level = answer.level
         must_send_again = outbox.answered(answer.number, results.decode_answer(answer), answer.detail)
         self.progress.set()
@@ -154,7 +154,7 @@ class Sender:
             self._waiting.begin()
         if must_send_again or not outbox.on_the_way:
             self._start()
-        self._masters.resends.note_answer()
+        self._picker.resends.note_answer()
 
     def on_end(self, stream: WriteStream, error: Failure | OpenAgain) -> None:
         if self.state not in _ON_A_STREAM or stream is not self._stream:
@@ -173,17 +173,17 @@ class Sender:
 
     def _start(self) -> None:
         if self._has_callers:
-            self._masters.resends.leave(self)
+            self._picker.resends.leave(self)
             self.on_turn()
         elif self._outbox.has_begun_writes:
             self._become(State.IN_LINE)
-            self._masters.resends.ask_for_turn(self)
+            self._picker.resends.ask_for_turn(self)
         else:
             self._become_resting()
 
     @property
     def _waits_for_nobody(self) -> bool:
-        return self.state is State.WAITING and not self._has_callers and self not in self._masters.resends
+        return self.state is State.WAITING and not self._has_callers and self not in self._picker.resends
 
     def _end_wait(self, task: asyncio.Task[None], is_repeated: bool = False) -> None:
         if self._waits_for_nobody and self.task is task:
@@ -198,7 +198,7 @@ class Sender:
         if item := self._outbox.unnumbered:
             self._become(State.DELETING)
             self.task = self._tasks.start("delete a post", self._delete(item))
-        elif link := self._masters.link_for_writes(self.link):
+        elif link := self._picker.link_for_writes(self.link):
             self._become_sending(link)
         else:
             self._become(State.WAITING)
@@ -206,10 +206,8 @@ class Sender:
             self.task = self._tasks.start("wait for a link", self._wait_for_link())
 
     async def _wait_for_link(self) -> None:
-        masters = self._masters
-        link = await (
-            masters.pick_for_resending() if self in masters.resends else masters.pick_for_writes(self._waiting)
-        )
+        picker = self._picker
+        link = await (picker.pick_for_resending() if self in picker.resends else picker.pick_for_writes(self._waiting))
         if self.task is asyncio.current_task() and self.state is State.WAITING:  # a timeout can hide a cancellation
             self.task = None
             self._become_sending(link)
@@ -218,7 +216,7 @@ class Sender:
         assert isinstance(item.write, Deletion)
         tries = Refusals(self._deadline_seconds, may_have_applied=item.tries > 0)
         item.tries += 1
-        result = await unnumbered.delete(self._masters, self._waiting, item.write, self.token, tries)
+        result = await unnumbered.delete(self._picker, self._waiting, item.write, self.token, tries)
         if self.task is asyncio.current_task() and self.state is State.DELETING:
             self.task = None
             self._outbox.end_unnumbered(result)
@@ -234,7 +232,7 @@ class Sender:
 
     def _become_resting(self) -> None:
         self._become(State.RESTING)
-        self._masters.resends.leave(self)
+        self._picker.resends.leave(self)
 
     def _become(self, state: State) -> None:
         """End the attempt or the wait. The stream drops the answers to an attempt that has ended."""
@@ -253,7 +251,7 @@ class Sender:
         if outbox.on_the_way:
             if not outbox.has_waiting:
                 return None
-            if self._masters.link_for_writes(self.link) not in (self.link, None):
+            if self._picker.link_for_writes(self.link) not in (self.link, None):
                 self.state = State.DRAINING  # the attempt goes on
                 return None
         item = next(outbox.first_time(), None)

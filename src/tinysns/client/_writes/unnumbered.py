@@ -4,9 +4,8 @@ This call has no stored answer. After a try with an unknown effect, a missing po
 """
 
 from tinysns.client._links.calls import read
-from tinysns.client._links.masters import Masters
-from tinysns.client._links.pauses import Work
-from tinysns.client._links.retrying import Refusals
+from tinysns.client._links.picker import Picker
+from tinysns.client._links.retry import Refusals, Work
 from tinysns.client.errors import Definite, Indefinite, Reason, SnsError
 from tinysns.client.waits import Waiting
 from tinysns.domain.writes import Answer, Deletion, Outcome
@@ -15,12 +14,12 @@ from tinysns.wire.v1.sns_pb2 import DeletePostRequest
 
 
 async def delete(
-    masters: Masters, waiting: Waiting, deletion: Deletion, token: str, tries: Refusals
+    picker: Picker, waiting: Waiting, deletion: Deletion, token: str, tries: Refusals
 ) -> Answer | SnsError:
     """Return the answer, or the error for the caller."""
     request = DeletePostRequest(author=deletion.author, position=deletion.position)
     try:
-        reply = await read(masters, waiting, calls.delete_post, request, token, tries.note, Work.DELETION)
+        reply = await read(picker, waiting, calls.delete_post, request, token, tries.note, Work.DELETION)
     except Definite as e:
         if tries.may_have_applied and e.reason is not Reason.UNKNOWN_USER:  # such a user has never had a post
             return Indefinite(f"{e}; an earlier try may have deleted the post")

@@ -18,17 +18,18 @@ import contextlib
 import math
 import random
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import partial
 
 import grpc
 
 from tinysns.client._links import timing
-from tinysns.client._links.backoff import Backoff, turn_in_crowd
-from tinysns.client._links.lookout import Lookout, next_route
 from tinysns.client._links.reasons import NO_ANSWER, no_router_answers, reason
+from tinysns.client._links.retry import Backoff, turn_in_crowd
 from tinysns.client._links.watchdog import Watchdog
+from tinysns.client._routes.lookout import Lookout, next_route
 from tinysns.client.errors import Unreachable
+from tinysns.client.route import Route, decode
 from tinysns.domain import pace
 from tinysns.domain.addresses import check_address
 from tinysns.rpc import calls
@@ -39,37 +40,6 @@ from tinysns.runtime.time_limit import TimeLimit
 from tinysns.wire.v1 import router_pb2
 
 _KNOWS_NO_MASTER = "it knows no master"
-
-
-@dataclass(frozen=True, slots=True)
-class Route:
-    """The masters for a client, and the routers. Addresses are "address:port"."""
-
-    order: tuple[str, ...] = ()  # the primary, then its backups
-    leader: str = ""  # empty while there is none
-    term: int = 0
-    routers: tuple[str, ...] = ()
-    policy: str = "available"  # or "balanced"
-    dead: tuple[str, ...] = ()  # masters that most others have lost, and that are not back
-    log_index: int = field(default=0, compare=False)  # the log has reached it
-    clients: int = field(default=0, compare=False)  # about how many the cluster has
-    readers: tuple[str, ...] = ()  # the masters in `order` that have no vote
-    spread: tuple[str, ...] = ()  # the masters for timelines and pages; empty: use the primary
-
-    @property
-    def primary(self) -> str:
-        """The master to try first; empty if there is none."""
-        return self.order[0] if self.order else ""
-
-    @property
-    def crowd_seconds(self) -> float:
-        """The time over which the clients spread what they would otherwise do at once; 0 if they are few."""
-        return pace.crowd_seconds(self.clients)
-
-    @property
-    def follows_leader(self) -> bool:
-        """Whether clients should use the leader, and not any master."""
-        return bool(self.leader) and self.primary == self.leader and self.policy == "available"
 
 
 class Routes:
@@ -253,13 +223,3 @@ class Routes:
         if self._lower_since is None:
             self._lower_since = now
         return now - self._lower_since >= timing.LOWER_TERM_SECONDS
-
-
-def decode(route: router_pb2.Route) -> Route:
-    order = (route.primary, *route.backups) if route.primary else tuple(route.backups)
-    policy = route.policy or "available"
-    routers, dead, readers = tuple(route.routers), tuple(route.dead), tuple(route.readers)
-    spread = tuple(route.spread) or readers  # release 0.3.0 names only those
-    return Route(
-        order, route.leader, route.term, routers, policy, dead, route.log_index, route.clients, readers, spread
-    )

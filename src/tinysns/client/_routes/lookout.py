@@ -8,6 +8,8 @@ A few clients need a lookout only while that master leads: if its host is cut of
 That call is silent until the master hangs, so it adds nothing to idle traffic or to other failovers. It needs no
 heartbeats: the first router reports the loss of the lookout's host.
 
+A new client in a crowd opens that call within 30 s. If the host is lost earlier, no router warns that client.
+
 A move to another router would not do: a client can have timelines on all hosts.
 """
 
@@ -20,7 +22,7 @@ from functools import partial
 import grpc
 
 from tinysns.client._links import timing
-from tinysns.client._links.backoff import Backoff, turn_in_crowd
+from tinysns.client._links.retry import Backoff, turn_in_crowd
 from tinysns.domain import pace
 from tinysns.rpc import calls
 from tinysns.rpc.channels import Opener

@@ -1,0 +1,169 @@
+"""Choose the link for each call, and queue the callers while no link takes their work.
+
+The picker asks the pool for further links, but only the pool opens and closes them. A queue has no timer for each
+caller: its first caller waits for the pool, and wakes the others.
+"""
+
+import asyncio
+from collections import OrderedDict
+from collections.abc import Collection
+from weakref import WeakValueDictionary
+
+from tinysns.client._links.homes import least_used
+from tinysns.client._links.link import Link, State
+from tinysns.client._links.pool import Pool
+from tinysns.client._links.resends import Resends
+from tinysns.client._links.retry import Work
+from tinysns.client.waits import Waiting
+from tinysns.runtime.time_limit import TimeLimit
+
+
+class Picker:
+    """Gives the sessions, reads and timelines of one client the links of its pool."""
+
+    def __init__(self, pool: Pool) -> None:
+        self.pool = pool
+        self.resends = Resends()
+        self._choice = pool.choice
+        self._queues = WeakValueDictionary[tuple[Work, frozenset[str]], OrderedDict[asyncio.Event, None]]()
+
+    def close(self, sentence: str) -> None:
+        """Make pending and later waits for a link raise Definite with this sentence, and close the pool."""
+        self.resends.close()
+        self.pool.close(sentence)
+
+    # -- writes --------------------------------------------------------------------------------------------------------
+
+    def link_for_writes(self, current: Link | None) -> Link | None:
+        """Return the link for a session that has used `current`, or None if it must wait in `pick_for_writes`."""
+        pool = self.pool
+        if not self._choice.has_written or pool.is_closed or self._is_overloaded(Work.WRITE):
+            return None
+        route = pool.route
+        leader = pool.links.get(route.leader) if route.follows_leader else None  # a standby would have to forward
+        for link in (leader, current):
+            if link is None or link.address in route.dead:
+                continue
+            if link.takes(Work.WRITE) and not link.avoided_until(Work.WRITE):
+                return link
+        return self._best(Work.WRITE)
+
+    async def pick_for_writes(self, waiting: Waiting) -> Link:
+        pool = self.pool
+        if not self._choice.has_written:
+            self._choice.has_written = True
+            pool.notify()
+            if pool.route.readers:
+                await pool.connect_to_wanted(pool.timeout.seconds)
+        return await self._wait_for_link(Work.WRITE, waiting)
+
+    async def pick_for_resending(self) -> Link:
+        """Return the link for abandoned writes (resends.py).
+
+        They join no queue, so the next caller in it still starts the health checks.
+        """
+        pool = self.pool
+        while (link := self.link_for_writes(None)) is None:
+            is_overloaded = self._is_overloaded(Work.WRITE)
+            was_connecting = pool.is_connecting()
+            if not is_overloaded:
+                pool.dial_another()
+            needs_timer = is_overloaded or was_connecting or pool.is_connecting()  # they can end without an event
+            await pool.changed(pool.timeout_in_crowd_seconds if needs_timer else None)
+        return link
+
+    # -- reads and timelines -------------------------------------------------------------------------------------------
+
+    async def pick_for_read(self, work: Work, waiting: Waiting) -> Link:
+        await self._reach_homes(work)
+        other = await self._wait_for_link(work, waiting)
+        homes = self.pool.homes(work)
+        return min(homes, key=lambda link: (link.avoided_until(work), len(link.calls)), default=other)
+
+    async def pick_for_timeline(self, waiting: Waiting, only: Collection[str] = ()) -> Link:
+        """`only`: choose from these masters."""
+        if only:
+            return await self._wait_for_link(Work.TIMELINE, waiting, only)
+        pool = self.pool
+        await self._reach_homes(Work.TIMELINE)
+        if pool.homes(Work.TIMELINE) and waiting not in pool.resuming:
+            await self._reach_more_homes()
+        other = await self._wait_for_link(Work.TIMELINE, waiting)
+        pool.mover.wake()
+        homes = pool.homes(Work.TIMELINE)
+        return least_used(homes) if homes else other
+
+    async def _reach_homes(self, work: Work) -> None:
+        """Wait for a link to another home, if none takes this work."""
+        pool, choice = self.pool, self._choice
+        if not choice.has_read:
+            choice.has_read = True
+            pool.notify()
+        if choice.homes and not choice.are_homes_silent and not pool.homes(work):
+            try:
+                async with TimeLimit(pool.timeout_in_crowd_seconds):
+                    while choice.homes and not pool.homes(work) and not self._is_overloaded(work):
+                        pool.dial_another(choice.homes)
+                        if not pool.is_connecting(choice.homes):
+                            break
+                        await pool.changed(None)
+            except TimeoutError:
+                choice.are_homes_silent = True
+
+    async def _reach_more_homes(self) -> None:
+        """Wait once for each wanted master, while all connected homes carry timelines.
+
+        Otherwise, all timelines would open on the first home that connects, and would have to move later.
+        """
+        pool, tried = self.pool, set[str]()
+        # Timelines that open during a wait can make the client want more homes.
+        while all(link.movable for link in pool.homes()) and not tried.issuperset(wanted := pool.wanted()):
+            tried.update(wanted)
+            await pool.connect_to(wanted, pool.timeout.seconds)
+
+    # -- all kinds of work ---------------------------------------------------------------------------------------------
+
+    def _best(self, work: Work, only: Collection[str] = ()) -> Link | None:
+        """Return the first link that takes this work. Links that have failed it come last, and take turns."""
+        if self._is_overloaded(work, only):
+            return None
+        dead = self.pool.route.dead
+        links = (link for link in self.pool.connected(only) if link.takes(work))
+        return min(links, key=lambda link: (link.address in dead, link.avoided_until(work)), default=None)
+
+    def _is_overloaded(self, work: Work, only: Collection[str] = ()) -> bool:
+        for link in self.pool.links.values():
+            if link.pauses.asked and work in link.pauses.asked and (not only or link.address in only):
+                return True
+        return False
+
+    async def _wait_for_link(self, work: Work, waiting: Waiting, only: Collection[str] = ()) -> Link:
+        """Return `_best`, once there is one. Only the first caller in a queue wakes up for changes."""
+        if link := self._best(work, only):
+            return link
+        pool = self.pool
+        waiting.reason = waiting.reason or next((link.problem for link in pool.connected(only)), "")
+        queue = self._queues.setdefault((work, frozenset(only)), OrderedDict())
+        if not queue:  # in a crowd, a link's next health check can come after the deadline of this call
+            for failing in pool.in_state(State.FAILING):
+                failing.check_health()
+        woken = asyncio.Event()
+        try:
+            while (link := self._best(work, only)) is None:
+                pool.raise_if_closed()
+                queue[woken] = None
+                if next(iter(queue)) is woken:
+                    if not self._is_overloaded(work, only):
+                        pool.dial_another(only)
+                    await pool.changed(pool.timeout_in_crowd_seconds)
+                else:
+                    woken.clear()
+                    await woken.wait()
+            return link
+        finally:
+            queue.pop(woken, None)
+            # All go on at once. A lock would pass one in each turn of the loop, which takes long in a busy program.
+            while queue and (link or pool.is_closed):
+                queue.popitem(last=False)[0].set()
+            if queue:
+                next(iter(queue)).set()

@@ -1,0 +1,1 @@
+"""Find the routers, and follow the route that they report."""
