@@ -17,7 +17,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from enum import Enum
 from sqlite3 import Cursor, sqlite_version
-from typing import NamedTuple, Self
+from typing import Self, TypedDict
 
 from tinysns.storage.schema import FOREVER, read_meta
 from tinysns.storage.views import ReadView
@@ -28,65 +28,87 @@ PostRow = tuple[int, str, int, str]
 # A page stays in memory until its client has taken it, so one with long posts ends early. It always fits a message.
 PAGE_CHARACTERS = 256 * 1024
 
-# In all queries for posts, ?1 is the user and ?4 the limit. The page lies between the positions ?2 and ?3, which are
-# not part of it.
-_FOLLOWS = "follows INDEXED BY followed"
-_OVERLAPS = "user = ?1 AND until > ?2 AND since < ?3"
-_VISIBLE = "posts.author = target AND posts.position > max(since, ?2) AND posts.position < min(until, ?3)"
-# The visible post of a follow that is nearest to the cursor, or NULL.
-_NEAREST = f"(SELECT position FROM posts WHERE {_VISIBLE} ORDER BY position {{order}} LIMIT 1) AS nearest"
+# In all queries for posts, the page lies between the positions :low and :high, which are not part of it. A query with
+# {order} runs with ASC for a page forwards, and with DESC for a page backwards.
 
-# The positions of a timeline's page. The inner query keeps as many follows as the page has posts, and the outer one
-# merges their posts. SQLite reads each follow's posts in order, and stops at the first that is not among the nearest.
-_POSITIONS = f"""
-SELECT author, position FROM (
-  SELECT target, since, until, {_NEAREST} FROM {_FOLLOWS} WHERE {_OVERLAPS}
-  ORDER BY nearest {{order}} NULLS LAST LIMIT ?4
-) CROSS JOIN posts WHERE nearest IS NOT NULL AND {_VISIBLE} ORDER BY position {{order}} LIMIT ?4
+# The positions of a timeline's page. The inner query finds the nearest post of each follow, and keeps as many follows
+# as the page has posts. The outer one merges their posts. SQLite reads each follow's posts in order, and stops at the
+# first that is not among the nearest.
+_POSITIONS = """
+SELECT author, position
+FROM (
+  SELECT target, since, until, (
+    SELECT position FROM posts
+    WHERE author = target AND position > max(since, :low) AND position < min(until, :high)
+    ORDER BY position {order} LIMIT 1
+  ) AS nearest
+  FROM follows INDEXED BY followed
+  WHERE user = :user AND until > :low AND since < :high
+  ORDER BY nearest {order} NULLS LAST LIMIT :limit
+) CROSS JOIN posts
+WHERE nearest IS NOT NULL AND author = target AND position > max(since, :low) AND position < min(until, :high)
+ORDER BY position {order} LIMIT :limit
 """
+_NEXT_POSITIONS = _POSITIONS.format(order="ASC")
+_PREVIOUS_POSITIONS = _POSITIONS.format(order="DESC")
+
 # Texts can be long, so they are read one by one: an outer ORDER BY would copy all of them into a sorter first. SQLite
-# runs the left side of a CROSS JOIN as the outer loop, but SQL promises no order here. `_in_order` checks it.
-_TIMELINE = f"SELECT position, author, time_unix_ns, text FROM ({_POSITIONS}) CROSS JOIN posts USING (author, position)"
-_AUTHOR = """
-SELECT position, author, time_unix_ns, text FROM posts WHERE author = ?1 AND position > ?2 AND position < ?3
-ORDER BY position {order} LIMIT ?4
-"""
-# Follows that have ended stay for ever. These two queries take posts from the nearest ones, and return how many they
-# have found, and the farthest. If these posts fill a page, the real page ends there or before, and the other follows
-# need no look-up. A join reads posts only forwards, so the second query takes one post of each follow instead.
-_ENDED = f"{_OVERLAPS} AND until < {FOREVER}"
-_REACH_FORWARDS = f"""
+# runs the left side of a CROSS JOIN as the outer loop, but SQL defines no order here. `_in_order` checks it.
+_TIMELINE = "SELECT position, author, time_unix_ns, text FROM ({positions}) CROSS JOIN posts USING (author, position)"
+_NEXT_POSTS = _TIMELINE.format(positions=_NEXT_POSITIONS)
+_PREVIOUS_POSTS = _TIMELINE.format(positions=_PREVIOUS_POSITIONS)
+_NEXT_KEYS = f"SELECT count(*), group_concat(position || ',' || author || ';', '') FROM ({_NEXT_POSITIONS})"
+_OLDEST_POSITION = f"SELECT coalesce(min(position), 0) FROM ({_PREVIOUS_POSITIONS})"
+
+# These two queries narrow :low and :high, so that most ended follows need no look-up. They take some posts of the ended
+# follows near the cursor, and return their number and the farthest position. If these posts fill a page, the real page
+# ends there or before. A join reads posts only forwards, so the second query takes one post of each follow instead.
+_FARTHEST_FORWARDS = f"""
 SELECT count(*), max(position)
-FROM (SELECT position FROM {_FOLLOWS} CROSS JOIN posts WHERE {_ENDED} AND {_VISIBLE} ORDER BY until LIMIT ?4)
-"""
-_REACH_BACKWARDS = f"""
-SELECT count(*), min(nearest)
-FROM (SELECT {_NEAREST} FROM {_FOLLOWS} WHERE {_ENDED} AND nearest IS NOT NULL ORDER BY until DESC LIMIT ?4)
-"""
-
-
-class _Queries(NamedTuple):
-    """The queries for one direction."""
-
-    positions: str
-    timeline: str
-    author: str
-    reach: str
-
-
-_FORWARDS, _BACKWARDS = (
-    _Queries(*(query.format(order=order) for query in (_POSITIONS, _TIMELINE, _AUTHOR, reach)))
-    for order, reach in (("ASC", _REACH_FORWARDS), ("DESC", _REACH_BACKWARDS))
+FROM (
+  SELECT position FROM follows INDEXED BY followed CROSS JOIN posts
+  WHERE user = :user AND until > :low AND since < :high AND until < {FOREVER}
+    AND author = target AND position > max(since, :low) AND position < min(until, :high)
+  ORDER BY until LIMIT :limit
 )
-_KEYS = f"SELECT count(*), group_concat(position || ',' || author || ';', '') FROM ({_FORWARDS.positions})"
+"""
+_FARTHEST_BACKWARDS = f"""
+SELECT count(*), min(nearest)
+FROM (
+  SELECT (
+    SELECT position FROM posts
+    WHERE author = target AND position > max(since, :low) AND position < min(until, :high)
+    ORDER BY position DESC LIMIT 1
+  ) AS nearest
+  FROM follows INDEXED BY followed
+  WHERE user = :user AND until > :low AND since < :high AND until < {FOREVER} AND nearest IS NOT NULL
+  ORDER BY until DESC LIMIT :limit
+)
+"""
+
+_POSTS_OF_AUTHOR = """
+SELECT position, author, time_unix_ns, text FROM posts
+WHERE author = :user AND position > :low AND position < :high
+ORDER BY position {order} LIMIT :limit
+"""
 _KEYS_PER_STATEMENT = 32  # a fixed number, so that SQLite prepares only one statement
 _SOME_KEYS = re.compile(f"(?:[^;]*;){{1,{_KEYS_PER_STATEMENT}}}")
+# SQLite calls the columns of VALUES column1 and column2. The plus keeps it from reading a range of positions.
 _POSTS_OF_KEYS = f"""
 SELECT position, author, time_unix_ns, text FROM (VALUES {", ".join(["(?, ?)"] * _KEYS_PER_STATEMENT)}) CROSS JOIN posts
 WHERE position = CAST(column1 AS INTEGER) AND author = column2 AND +position > ?
 """
-_COUNT_FOLLOWS = f"SELECT count(*) FROM (SELECT 1 FROM {_FOLLOWS} WHERE user = ? AND until > ? LIMIT ?)"
+_COUNT_FOLLOWS = "SELECT count(*) FROM (SELECT 1 FROM follows INDEXED BY followed WHERE user = ? AND until > ? LIMIT ?)"
 _TOKEN = "SELECT coalesce(token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
+
+
+class _Parameters(TypedDict):
+    """The values for a query for posts."""
+
+    user: str
+    low: int
+    high: int
+    limit: int
 
 
 class Names(Enum):
@@ -94,12 +116,11 @@ class Names(Enum):
 
     USERS = "SELECT name FROM users"
     FOLLOWERS = f"SELECT user AS name FROM follows WHERE target = :user AND until = {FOREVER}"
-    FOLLOWING = f"SELECT target AS name FROM {_FOLLOWS} WHERE user = :user AND until = {FOREVER}"
+    FOLLOWING = f"SELECT target AS name FROM follows INDEXED BY followed WHERE user = :user AND until = {FOREVER}"
 
 
 # Each character of a name sorts between these two.
 _BELOW, _ABOVE = " ", "\x7f"
-_RANGE = "name >= :first AND name < :end"
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,15 +171,15 @@ def timeline(
 
     They include posts from follows that have ended. The cursor 0 is the start in either direction.
     """
-    query = (_FORWARDS if forwards else _BACKWARDS).timeline
-    rows = view.database.execute(query, _parameters(view, user, cursor, limit + 1, forwards))
+    query = _NEXT_POSTS if forwards else _PREVIOUS_POSTS
+    rows = view.database.execute(query, _narrowed(view, user, cursor, limit + 1, forwards))
     page, more = _page(rows, limit, characters)
     return _in_order(page, forwards), more
 
 
 def timeline_keys(view: ReadView, user: str, cursor: int, limit: int) -> tuple[Keys, bool]:
     """Return the keys of the posts that `timeline` finds forwards, and whether there can be more."""
-    count, text = view.database.execute(_KEYS, _parameters(view, user, cursor, limit, True)).fetchone()
+    count, text = view.database.execute(_NEXT_KEYS, _narrowed(view, user, cursor, limit, True)).fetchone()
     return Keys(text or ""), count == limit
 
 
@@ -178,26 +199,28 @@ def count_follows(view: ReadView, user: str, cursor: int, limit: int) -> int:
 
 def by_author(view: ReadView, author: str, cursor: int, limit: int, *, forwards: bool) -> tuple[list[PostRow], bool]:
     """Return the author's next posts from a cursor, nearest first, and whether there are more."""
-    query = (_FORWARDS if forwards else _BACKWARDS).author
-    return _page(view.database.execute(query, (author, *_window(view, cursor, forwards), limit + 1)), limit)
+    query = _POSTS_OF_AUTHOR.format(order="ASC" if forwards else "DESC")
+    return _page(view.database.execute(query, _all_from(view, author, cursor, limit + 1, forwards)), limit)
 
 
 def newest(view: ReadView, user: str, limit: int) -> list[PostRow]:
     """Return the last posts of the user's timeline, newest first, however long they are."""
-    rows = view.database.execute(_BACKWARDS.timeline, _parameters(view, user, 0, limit, False))
+    rows = view.database.execute(_PREVIOUS_POSTS, _narrowed(view, user, 0, limit, False))
     return _in_order(rows.fetchall(), False)
 
 
 def start_of_newest(view: ReadView, user: str, limit: int) -> int:
     """Return the position of the oldest post that `newest` finds; 0 if there is none."""
-    query = f"SELECT coalesce(min(position), 0) FROM ({_BACKWARDS.positions})"
-    return int(view.database.execute(query, _parameters(view, user, 0, limit, False)).fetchone()[0])
+    return int(view.database.execute(_OLDEST_POSITION, _narrowed(view, user, 0, limit, False)).fetchone()[0])
 
 
 def names(view: ReadView, of: Names, user: str, prefix: str, cursor: str, limit: int) -> tuple[list[str], bool]:
     """Return the sorted names with this prefix that come after the cursor, and whether there are more."""
     # As one value: a row for each name would hold the GIL ten times as long.
-    query = f"SELECT group_concat(name) FROM (SELECT name FROM ({of.value}) WHERE {_RANGE} ORDER BY name LIMIT :limit)"
+    query = f"""
+    SELECT group_concat(name)
+    FROM (SELECT name FROM ({of.value}) WHERE name >= :first AND name < :end ORDER BY name LIMIT :limit)
+    """
     parameters = {"user": user, "first": max(prefix, cursor + _BELOW), "end": prefix + _ABOVE, "limit": limit + 1}
     ((joined,),) = view.database.execute(query, parameters)
     found = sorted(joined.split(",")) if joined else []
@@ -208,24 +231,29 @@ def count_names(view: ReadView, of: Names, user: str, prefix: str) -> int:
     """Return how many names have this prefix. Except for all users, this reads them, without the GIL."""
     if of is Names.USERS and not prefix:
         return read_meta(view.database, "user_count")
-    query = f"SELECT count(*) FROM ({of.value}) WHERE {_RANGE}"
+    query = f"SELECT count(*) FROM ({of.value}) WHERE name >= :first AND name < :end"
     return int(view.database.execute(query, {"user": user, "first": prefix, "end": prefix + _ABOVE}).fetchone()[0])
 
 
-def _window(view: ReadView, cursor: int, forwards: bool) -> tuple[int, int]:
-    """Return the two positions between which a page from this cursor lies."""
+def _all_from(view: ReadView, user: str, cursor: int, limit: int, forwards: bool) -> _Parameters:
+    """Return parameters that cover all posts from the cursor on, except those that have expired."""
     cursor, gone_position = min(cursor, FOREVER), view.gone_position()
-    return (max(cursor, gone_position), FOREVER) if forwards else (gone_position, cursor or FOREVER)
+    low, high = (max(cursor, gone_position), FOREVER) if forwards else (gone_position, cursor or FOREVER)
+    return {"user": user, "low": low, "high": high, "limit": limit}
 
 
-def _parameters(view: ReadView, user: str, cursor: int, posts: int, forwards: bool) -> tuple[str, int, int, int]:
-    """Return the parameters of a query for the next `posts` posts of a timeline, with the smallest known window."""
-    low, high = _window(view, cursor, forwards)
-    reach = (_FORWARDS if forwards else _BACKWARDS).reach
-    count, farthest = view.database.execute(reach, (user, low, high, posts)).fetchone()
-    if count and count == posts:
-        low, high = (low, farthest + 1) if forwards else (farthest - 1, high)
-    return user, low, high, posts
+def _narrowed(view: ReadView, user: str, cursor: int, limit: int, forwards: bool) -> _Parameters:
+    """Return the parameters for the next `limit` posts of a timeline, with the smallest known range of positions."""
+    parameters = _all_from(view, user, cursor, limit, forwards)
+    count, farthest = view.database.execute(
+        _FARTHEST_FORWARDS if forwards else _FARTHEST_BACKWARDS, parameters
+    ).fetchone()
+    if count and count == limit:
+        if forwards:
+            parameters["high"] = farthest + 1
+        else:
+            parameters["low"] = farthest - 1
+    return parameters
 
 
 def _rows_of(view: ReadView, keys: Keys) -> Generator[PostRow, None, None]:
