@@ -43,8 +43,8 @@ def deliveries_excused_since_ns(record: RunRecord, timeline: CourseTimeline, sen
 
 def _faults_of_router(record: RunRecord, timeline: CourseTimeline) -> Iterator[FaultRecord]:
     """Yield the faults before the end of a timeline that may disconnect the clients of its router or backup router."""
-    host = record.doors.get(timeline.router, "")
-    owner = Target.ROUTER if timeline.router == next(iter(record.doors), "") else Target.SLAVE
+    host = record.router_hosts.get(timeline.router, "")
+    owner = Target.ROUTER if timeline.router == next(iter(record.router_hosts), "") else Target.SLAVE
     for fault in record.faults:
         if 0 < fault.began_ns <= timeline.ended_ns and fault.reaches(kind_of(fault.kind).disconnects, host, owner):
             yield fault

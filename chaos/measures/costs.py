@@ -86,7 +86,7 @@ class _Meter:
         self._plan, self._elections = plan, elections(record.journal)
         self._excerpts, self._crowd = Excerpts(seen), CrowdWaits(seen)
         self._course_ends_ns = sorted(one.ended_ns for client in seen.courses for one in client.timelines)
-        self._router_host = next(iter(record.doors.values()), "")
+        self._router_host = next(iter(record.router_hosts.values()), "")
 
     def between(self, begin_ns: int, window_ns: int, end_ns: int) -> Waits:
         """Measure a time without faults. Until `window_ns`, course clients may still notice the last fault."""

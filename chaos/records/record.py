@@ -130,7 +130,7 @@ class RunRecord:
     hosts: int = 0
     masters: tuple[str, ...] = ()
     access: str = ""  # the options that gave access to the cluster, such as -K
-    doors: Mapping[str, str] = field(default_factory=dict)  # hosts by "address:port": the router, then the backups
+    router_hosts: Mapping[str, str] = field(default_factory=dict)  # by "address:port": the router, then the backups
     clients: tuple[str, ...] = ()  # clients that must have a history
     policy: str = ""  # of the routers
     revision: str = ""
@@ -184,7 +184,7 @@ def read_record(folder: Path) -> RunRecord:
         "began_ns": traffic.get("t", 0),
         "ended_ns": over.get("t", 0),
         "masters": started.get("masters", "").split(),
-        "doors": dict(word.split("=") for word in started.get("doors", "").split()),
+        "router_hosts": dict(word.split("=") for word in started.get("doors", "").split()),
         "clients": [line["name"] for line in events["client"]],
         "baseline_kills_ms": [line["ms"] for line in events["floor"]],
         "baseline_downtimes_ms": [line["downtime_ms"] for line in events["floor"] if "downtime_ms" in line],

@@ -37,7 +37,7 @@ FAMILIES = {
     "hw4": Family("hw4.MessengerServer", "Login", "Chat"),
 }
 EVERY_MS = 200.0  # faster than people type
-_PROBE_SECONDS = 3.0
+_IS_SERVED_SECONDS = 3.0
 _CALL_SECONDS = 30.0
 _AGAIN_SECONDS = 0.2
 _POLL_SECONDS = 0.02
@@ -50,7 +50,7 @@ def is_served(family: str, router: str) -> bool:
     with grpc.insecure_channel(router, _OWN_CONNECTION) as channel:
         call: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{FAMILIES[family].service}/List")
         try:
-            call(b"", timeout=_PROBE_SECONDS)
+            call(b"", timeout=_IS_SERVED_SECONDS)
         except grpc.RpcError as e:
             return e.code() is not grpc.StatusCode.UNIMPLEMENTED
     return True

@@ -77,7 +77,7 @@ class Decided:
     """The answer to a call of `change`."""
 
     objection: Literal["", "NOT_LEADER", "BUSY", "LEADS", "MISSING", "UNSAFE"]
-    """Empty: the change is proposed, or in force already. BUSY: ask again soon. LEADS: another member must lead first.
+    """Empty: the change is proposed, or in effect already. BUSY: ask again soon. LEADS: another member must lead first.
     MISSING: members are absent or behind. UNSAFE: this group cannot make the change."""
     text: str
     """The objection as a sentence. `#2` stands for the name of member 2."""

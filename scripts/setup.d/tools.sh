@@ -75,8 +75,8 @@ provide_c_compiler() {
   mkdir -p $tools
   rm -f $tools/bin/{ar,cc}  # the machine may have its own by now
   hash -r
-  has ar && cc -x c -o $tools/probe - <<<"$program" &>/dev/null || works=false
-  rm -f $tools/probe
+  has ar && cc -x c -o $tools/trial - <<<"$program" &>/dev/null || works=false
+  rm -f $tools/trial
   $works && return
   say "this machine has no C compiler that works, so zig takes its place"
   install_python_packages .venv --group=link

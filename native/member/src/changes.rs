@@ -90,7 +90,7 @@ impl RecentCommit {
 }
 
 impl Member {
-    /// Proposes the change if it is safe and not in force yet, and reports the decision.
+    /// Proposes the change if it is safe and not in effect yet, and reports the decision.
     pub(crate) fn change(&mut self, change: Change) {
         let decision = self.check(change).and_then(|needed| {
             if needed {

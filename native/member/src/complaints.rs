@@ -18,7 +18,7 @@
 //! 2. At `LATE`, it begins a *comparison*: it sends pulses to the other voters. A healthy group has no such traffic.
 //! 3. It keeps an *advantage* for each voter that does the same: the leader's missed pulses, less that voter's.
 //! 4. It complains while it makes a quorum with the voters whose advantage is `CLEAR`.
-//! 5. With the complaints of a quorum, the leader steps aside (lag.rs). Its own probes cannot show that it is late.
+//! 5. With the complaints of a quorum, the leader steps aside (lag.rs). Its lag queries cannot show that it is late.
 //!
 //! If the successor is late from its start, the cause is the work of a leader and not the host. That one stays.
 //!

@@ -61,9 +61,9 @@ pub enum Frame {
     },
     /// The sender has lost its leader, and its log ends here (succession.rs). To that leader: see complaints.rs.
     LogEnd(LogEnd),
-    /// The leader asks for the lag of the receiver (probes.rs).
-    Probe(Probe),
-    /// The answer to the probe with this `sent_at`.
+    /// The leader asks for the lag of the receiver (lag_queries.rs).
+    LagQuery(LagQuery),
+    /// The answer to the lag query with this `sent_at`.
     Lag {
         sent_at: Duration,
         lag: Lag,
@@ -71,7 +71,7 @@ pub enum Frame {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Probe {
+pub struct LagQuery {
     /// On the leader's monotonic clock.
     pub sent_at: Duration,
     pub aside: Aside,
@@ -258,7 +258,7 @@ pub enum Action {
     Commit(Committed),
     /// Answer these reads once the state machine has applied `index`. All entries up to there were handed out before.
     Read { tickets: Vec<Ticket>, index: u64 },
-    /// The answer to an `Event::Change`. None: the change is proposed, or in force already.
+    /// The answer to an `Event::Change`. None: the change is proposed, or in effect already.
     Decided(Option<Objection>),
     /// The role, the leader or the term has changed.
     View(View),

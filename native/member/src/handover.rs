@@ -48,7 +48,7 @@ impl Member {
 
     pub(crate) fn hand_over_if_due(&mut self) {
         let now = self.now.monotonic;
-        let is_unfit = self.handover.disk != Disk::Good || self.probes.aside.contains_key(&self.me);
+        let is_unfit = self.handover.disk != Disk::Good || self.lag_queries.aside.contains_key(&self.me);
         if is_unfit && self.view.leads() && now >= self.handover.next_offer_at {
             // raft ends an offer after an election timeout, and accepts no proposals until then
             let pause = if self.offer_leadership() { self.timing.election } else { self.timing.transfer_again };
@@ -69,7 +69,7 @@ impl Member {
             return false;
         }
         let members = self.raft.raft.prs();
-        let aside = &self.probes.aside;
+        let aside = &self.lag_queries.aside;
         let skips_aside = aside.contains_key(&self.me) && self.handover.disk == Disk::Good;
         let others = members.iter().filter(|(peer, _)| {
             let is_other_voter = **peer != self.me && members.conf().voters().contains(**peer);

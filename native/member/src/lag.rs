@@ -1,8 +1,9 @@
-//! Decides which members step aside because they stay behind the quorum. probes.rs measures for it.
+//! Decides which members step aside because they stay behind the quorum. lag_queries.rs measures for it.
 //!
 //! # Terms
 //!
-//! - The *lag* of a member is how long a committed entry waits on its way into that member's state, whatever the cause.
+//! - The *lag* of a member is how long a committed entry waits on its way into that member's state. Time in which its
+//!   Python computes does not count (../node/src/state_lag.rs).
 //! - The *usual* lag is the recent peak at most other voters, or the time of a commit if that is longer.
 //! - A sample is *late* if it exceeds three times the usual lag by more than `Timing::lag_margin`.
 //! - A member that is *aside* refuses clients, hands leadership over, and is last in the succession. It still votes.
@@ -23,6 +24,12 @@
 //! ```
 //!
 //! A *gap* is the time between two late samples. A slow disk shows only during writes, so gaps can be long.
+//!
+//! # Limits
+//!
+//! - A member keeps its clients if less than a twentieth of its samples are late.
+//! - If the last member that serves fails, clients wait until one that was aside has returned.
+//! - A member with a slow disk serves again while the quorum needs that disk, because commits are then as slow.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -36,7 +43,7 @@ pub(crate) const REST: Duration = Duration::from_secs(5);
 const MAX_GAP: Duration = Duration::from_secs(15);
 /// So many samples on time make up for a late one. Every disk has a slow write now and then.
 const SAMPLES_PER_LATE_ONE: u32 = 20;
-/// Each round of probes leaves this share of a peak.
+/// Each round of lag queries leaves this share of a peak.
 const PEAK_DECAY: f64 = 0.9;
 
 #[derive(Clone, Copy, Default)]
@@ -128,7 +135,7 @@ impl Standings {
         self.records.entry(member).or_default().on_late(LIMIT + timing.heartbeat, stage);
     }
 
-    /// Ends a round of probes, in which the slowest commit took `commit`. Returns the members that are aside.
+    /// Ends a round of lag queries, in which the slowest commit took `commit`. Returns the members that are aside.
     pub fn decide(&mut self, commit: Duration, voters: &[NodeId], timing: &Timing) -> Aside {
         self.commit_peak = decayed(self.commit_peak, timing).max(commit);
         let often_late = voters.iter().filter_map(|voter| self.records.get(voter)).filter(|r| r.is_often_late());

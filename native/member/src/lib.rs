@@ -11,7 +11,7 @@
 //!     complaints.rs                           a leader that alone is late
 //!     failover.rs, succession.rs              a lost leader: which member campaigns, and when
 //!     handover.rs                             a leader that hands over
-//!     lag.rs, probes.rs                       members that stay behind the quorum
+//!     lag.rs, lag_queries.rs                  members that stay behind the quorum
 //!     proposals.rs, reads.rs                  writes and reads of this member's clients
 //!     backlog.rs                              followers that are behind
 //!     snapshots.rs, copies.rs                 compaction, snapshots
@@ -49,12 +49,12 @@ mod failover;
 mod handover;
 mod history;
 mod lag;
+mod lag_queries;
 mod limits;
 mod links;
 mod log_writes;
 mod member;
 mod memberships;
-mod probes;
 mod proposals;
 mod readers;
 mod reads;
@@ -69,7 +69,7 @@ mod turn;
 pub use awake::AwakeTime;
 pub use changes::Objection;
 pub use event::{
-    Action, Aside, Change, Committed, Compaction, Disk, Event, Frame, Item, Lag, LogEnd, NodeId, Now, Probe, Role,
+    Action, Aside, Change, Committed, Compaction, Disk, Event, Frame, Item, Lag, LagQuery, LogEnd, NodeId, Now, Role,
     Stage, Status, Ticket, View, Write,
 };
 pub use history::LACKS_AN_APPLIED_ENTRY;

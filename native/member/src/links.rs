@@ -28,7 +28,7 @@ pub(crate) struct Link {
     pub is_suspected: bool,
     /// When its last raft message arrived.
     pub received_at: Option<Duration>,
-    /// The shortest recent time from a probe to its answer (probes.rs).
+    /// The shortest recent time from a lag query to its answer (lag_queries.rs).
     pub round_trip: Option<Duration>,
     /// As reader: the last index that its clients wait for, and when it got its last heartbeat (readers.rs).
     pub awaited: u64,
@@ -101,7 +101,7 @@ impl Member {
             }
             Frame::LogEnd(end) if end.lost_leader == self.me => self.on_complaint(from, end.lost_term),
             Frame::LogEnd(end) => self.on_log_end(from, &end),
-            Frame::Probe(probe) => self.on_probe(from, probe),
+            Frame::LagQuery(query) => self.on_lag_query(from, query),
             Frame::Lag { sent_at, lag } => self.on_lag(from, sent_at, lag),
         }
     }

@@ -11,11 +11,11 @@ use crate::copies::Copies;
 use crate::event::{Action, Event, Item, NodeId, Now, Status, View};
 use crate::failover::Failover;
 use crate::handover::Handover;
+use crate::lag_queries::LagQueries;
 use crate::limits::Limits;
 use crate::links::Link;
 use crate::log_writes::LogWrites;
 use crate::memberships::Memberships;
-use crate::probes::Probes;
 use crate::proposals::{Pending, Queue};
 use crate::readers::Feeds;
 use crate::reads::Reads;
@@ -83,7 +83,7 @@ pub struct Member {
     pub(crate) suspicion: Suspicion,
     pub(crate) failover: Failover,
     pub(crate) handover: Handover,
-    pub(crate) probes: Probes,
+    pub(crate) lag_queries: LagQueries,
     /// The last entry that raft has handed out. After a start it begins at the compaction point, whose membership is
     /// known, and finds later changes of membership again in entries that the state has applied.
     pub(crate) raft_applied: u64,
@@ -134,7 +134,7 @@ impl Member {
             suspicion: Suspicion::new(&timing),
             failover: Failover::new(me),
             handover: Handover::new(),
-            probes: Probes::default(),
+            lag_queries: LagQueries::default(),
             reads: Reads::new(me, incarnation),
             timing,
             limits,
@@ -287,7 +287,7 @@ impl Member {
                 }
             }
             Event::Disk(disk) => self.on_disk_changed(disk),
-            Event::StateLag(lag) => self.probes.state_lag = lag,
+            Event::StateLag(lag) => self.lag_queries.state_lag = lag,
             Event::Change(change) => self.change(change),
         }
     }
@@ -314,7 +314,7 @@ impl Member {
         let timeout = election_ticks(self.failover.rank(self.me).min(MAX_RANK), &self.timing);
         self.raft.raft.set_randomized_election_timeout(timeout);
         self.raft.tick();
-        self.probe();
+        self.query_lag();
         self.drop_silent_leader();
         self.track_copies();
         self.recent_commit.tick(self.raft.raft.raft_log.committed, self.now.monotonic, self.timing.election);
@@ -342,7 +342,7 @@ impl Member {
     pub(crate) fn order_voters(&mut self) {
         let mut voters = self.memberships.latest().voters.clone();
         let place = |member: &NodeId| self.order.iter().position(|other| other == member).unwrap_or(self.order.len());
-        voters.sort_by_key(|member| (self.probes.aside.contains_key(member), place(member), *member));
+        voters.sort_by_key(|member| (self.lag_queries.aside.contains_key(member), place(member), *member));
         self.failover.set_voters(voters);
     }
 }

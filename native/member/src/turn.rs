@@ -360,7 +360,7 @@ impl Member {
                 self.hand_out(entry);
             }
         }
-        // raft needs this only to know that the membership is in force
+        // raft needs this only to know that the membership is in effect
         self.raft.advance_apply_to(last);
         if let Some(index) = changed_at {
             self.make_membership_durable(index);

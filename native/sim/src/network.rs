@@ -321,7 +321,7 @@ pub fn frame_bytes(frame: &Frame) -> usize {
     let content = match frame {
         Frame::Raft(message) => message.entries.iter().map(|entry| entry.data.len() + HEADER_BYTES).sum(),
         Frame::Forward { items, .. } => items.iter().map(Item::bytes).sum(),
-        Frame::LogEnd(_) | Frame::Probe(_) | Frame::Lag { .. } => 0,
+        Frame::LogEnd(_) | Frame::LagQuery(_) | Frame::Lag { .. } => 0,
     };
     HEADER_BYTES + content
 }

@@ -72,7 +72,7 @@ fn frame(frame: &Frame) -> String {
             format!("Forward term {term} [{}]", tickets.join(" "))
         }
         Frame::LogEnd(end) => format!("{end:?}"),
-        Frame::Probe(probe) => format!("{probe:?}"),
+        Frame::LagQuery(query) => format!("{query:?}"),
         Frame::Lag { lag, .. } => format!("{lag:?}"),
     }
 }

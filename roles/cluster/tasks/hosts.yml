@@ -15,7 +15,7 @@
 - name: Inspect the hosts
   ansible.builtin.import_tasks: inspect.yml
   vars:
-    cluster_probes_ports: true
+    cluster_checks_ports: true
   when: cluster_root is not unreachable and cluster_root.msg is not defined
 
 - name: Group the hosts by reachability

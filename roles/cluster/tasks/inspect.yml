@@ -4,7 +4,7 @@
     script: |
       echo  # a login message may lack its line break
       set -- {{ cluster_endpoints.split() | join(' ')
-                if cluster_probes_ports | default(false) and cluster_endpoints else '' }}
+                if cluster_checks_ports | default(false) and cluster_endpoints else '' }}
       {{ lookup('ansible.builtin.template', 'tinysns.fact.j2') }}
   register: cluster_inspection
   changed_when: false

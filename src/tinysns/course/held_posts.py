@@ -43,7 +43,7 @@ class PostPool:
         self._queue = asyncio.Lock()  # serves the callers of `room` in order
         self._freed = asyncio.Event()
         self._disks_are_full = False
-        self._probing = asyncio.Lock()
+        self._trying = asyncio.Lock()
 
     def has_room(self, size_bytes: int, share: float = 1.0) -> bool:
         """Return whether one more post fits into this share of the total."""
@@ -81,7 +81,7 @@ class PostPool:
         """
         while True:
             if self._disks_are_full:
-                async with self._probing:
+                async with self._trying:
                     while self._disks_are_full:
                         await asyncio.sleep(NO_SPACE_PAUSE_SECONDS)
                         if (outcome := await write()) is not Outcome.NO_SPACE:

@@ -18,7 +18,7 @@ class Part(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """The node ids of the members in force at one master."""
+    """The node ids of the current members at one master."""
 
     voters: frozenset[int]
     learners: frozenset[int] = frozenset()

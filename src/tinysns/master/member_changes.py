@@ -26,7 +26,7 @@ class Members:
         return Group(frozenset(voters), frozenset(learners))
 
     async def change(self, node: int, part: Part) -> Group:
-        """Give `node` this part in the group, and return the group once the change is in force here.
+        """Give `node` this part in the group, and return the group once the change is in effect here.
 
         Raise CallFailed if the change was not made, and TimeoutError if it may still happen.
         """

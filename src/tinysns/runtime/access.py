@@ -46,8 +46,8 @@ def no_port(address: str) -> Problem:
 def no_address(ip: str) -> Problem | None:
     """Return a problem if this host lacks the IP address."""
     try:
-        with socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            probe.bind((ip.strip("[]"), 0))
+        with socket.socket(socket.AF_INET6 if ":" in ip else socket.AF_INET, socket.SOCK_DGRAM) as trial:
+            trial.bind((ip.strip("[]"), 0))
     except OSError as e:
         if e.errno in (errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT):
             return problem(Code.ADDRESS_MISSING, f"this host lacks the address {ip}")

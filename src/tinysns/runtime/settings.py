@@ -76,12 +76,12 @@ class Consensus(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def election_seconds(self) -> float:
-        """The election timeout in force, as `Timing::derive` computes it."""
+        """The effective election timeout, as `Timing::derive` computes it."""
         return (self.election_ms or max(_NATIVE_ELECTION_MS, self.suspect_ms or 0.0)) / 1000
 
     @property
     def link_timeout_seconds(self) -> float:
-        """The `silence` in force, as `Timing::derive` computes it."""
+        """The effective `silence`, as `Timing::derive` computes it."""
         return _NATIVE_SILENCE_MS / 1000 + max(0.0, self.election_seconds - _NATIVE_ELECTION_MS / 1000)
 
 

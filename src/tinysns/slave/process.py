@@ -125,9 +125,9 @@ def _receive_heartbeats(path: Path, watcher: Watcher) -> None:
 
 def _has_listener(path: Path) -> bool:
     """Return whether a process listens on this socket. The file that a killed slave left does not count."""
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as probe:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as trial:
         try:
-            probe.connect(str(path))
+            trial.connect(str(path))
         except OSError:
             return False
         return True

@@ -6,7 +6,7 @@ holds two files:
     <data>/restoring/sns.db      the backup, with the id of the new cluster
     <data>/restoring/plan.json   the id of the new cluster and the checksum of the backup; written last
 
-The database in force is a hard link to sns.db. So an interrupted restore still finds that file, and can continue.
+The current database is a hard link to sns.db. So an interrupted restore still finds that file, and can continue.
 """
 
 import hashlib
@@ -217,7 +217,7 @@ def plan(data: Path) -> RestorePlan | None:
 
 
 def begin(data: Path, folder: Path) -> None:
-    """Put the prepared state in force in `folder`, which holds no other one. Continue after an interruption."""
+    """Make the prepared state current in `folder`, which holds no other one. Continue after an interruption."""
     prepared = plan(data)
     assert prepared is not None
     folder.mkdir(exist_ok=True)

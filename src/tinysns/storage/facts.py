@@ -21,7 +21,7 @@ class Stored(Protocol):
         """Return the SHA-256 of the user's token: empty if the name is not registered, None if there is no user."""
 
     def follow_since(self, follow: tuple[str, str]) -> int | None:
-        """Return the position at which the follow (user, target) began; None if it is not in force."""
+        """Return the position at which the follow (user, target) began; None if it is not active."""
 
     def has_post(self, author: str, position: int) -> bool:
         """Return whether the post has a row. An expired post can still have one."""

@@ -1,14 +1,14 @@
-"""Track which folder holds the state in force, and replace that state atomically.
+"""Track which folder holds the current state, and replace that state atomically.
 
-    <folder>/current          a small file with the name of the folder in force
+    <folder>/current          a small file with the name of the current folder
     <folder>/<index>/sns.db   a database, with sns.db-wal and sns.db-shm beside it while it is open, and the note of
                               recovery.py
-    <folder>/incoming/sns.db  a new state that is not in force yet
+    <folder>/incoming/sns.db  a new state that is not current yet
     <folder>/outgoing-*/      a snapshot that is being made for another member
 
 A database is never renamed over another one: SQLite would apply the old write-ahead log to the new file
 (https://www.sqlite.org/howtocorrupt.html, 2.4). The new folder is complete and durable before `current` names it. A
-single rename replaces `current`. So after a crash at any point, either the old state or the new one is in force. The
+single rename replaces `current`. So after a crash at any point, either the old state or the new one is current. The
 next start removes all other folders.
 """
 
@@ -34,7 +34,7 @@ def no_step(_name: str) -> None:
 
 
 def database_in_force(folder: Path) -> Path | None:
-    """Return the database in force, or None if there is none. Raise StateError if `current` names no database."""
+    """Return the current database, or None if there is none. Raise StateError if `current` names no database."""
     try:
         name = (folder / _POINTER).read_text(encoding="utf-8", errors="replace").strip()
     except FileNotFoundError:
@@ -49,7 +49,7 @@ def database_in_force(folder: Path) -> Path | None:
 
 
 def put_in_force(folder: Path, complete: Path, index: int, step: Step = no_step) -> Path:
-    """Put a new state in force, and return its database.
+    """Make a new state current, and return its database.
 
     `complete` is the folder of the new state, inside `folder`. Its file must be synced. The previous state stays on
     disk: remove it when no connection uses it.
@@ -66,7 +66,7 @@ def put_in_force(folder: Path, complete: Path, index: int, step: Step = no_step)
 
 
 def remove_leftovers(folder: Path) -> None:
-    """Remove everything except `current` and the folder in force."""
+    """Remove everything except `current` and the folder that it names."""
     database = database_in_force(folder)
     keep = {_POINTER} if database is None else {_POINTER, database.parent.name}
     for path in folder.iterdir():

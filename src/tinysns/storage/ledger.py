@@ -86,7 +86,7 @@ class Ledger:
         self.users = Facts(stored.token_of)
         """the SHA-256 of each user's token; empty if the name is not registered"""
         self.follows = Facts(stored.follow_since)
-        """the (user, target) of each follow in force, and the position at which it began"""
+        """the (user, target) of each active follow, and the position at which it began"""
         self.user_count = user_count
         self.sessions = Sessions()
         self.retention = Retention()

@@ -7,7 +7,7 @@ from pathlib import Path
 from tinysns.domain import levels
 
 FOREVER = 1 << 62
-"""`until` of a follow in force: greater than every position"""
+"""`until` of an active follow: greater than every position"""
 
 UNKNOWN_LIMIT = FOREVER - 1
 """`limit_posts` in the data of release 0.2.0 and earlier, which did not store their limit
@@ -73,7 +73,7 @@ CREATE TABLE users(
 {_COUNT_USERS};
 
 -- Intervals, kept for ever: the user sees those posts of the target with since < position < until.
--- until of a follow in force: {FOREVER}. Users have no row for following themselves.
+-- until of an active follow: {FOREVER}. Users have no row for following themselves.
 CREATE TABLE follows(
   user TEXT NOT NULL,
   target TEXT NOT NULL,

@@ -25,14 +25,14 @@ class BadCopy(StateError):
 
 @dataclass(frozen=True, slots=True)
 class Staged:
-    """A complete, checked and durable snapshot that is not in force yet."""
+    """A complete, checked and durable snapshot that is not installed yet."""
 
     folder: Path
     applied_index: int
 
 
 def copy_state(source: Source, target: Path) -> int:
-    """Write a snapshot of the database in force to a new file. Return its applied index.
+    """Write a snapshot of the current database to a new file. Return its applied index.
 
     Call this from any thread, while others write. A backup in one step is one read transaction
     (https://www.sqlite.org/c3ref/backup_finish.html), and releases the GIL. Until it ends, the write-ahead log of the

@@ -101,7 +101,7 @@ class StateMachine:
 
     @classmethod
     def open(cls, folder: Path, cluster_id: str) -> Self:
-        """Open the state in force. Raise StateError, StateLocked, ForeignState or UnknownSchema.
+        """Open the current state. Raise StateError, StateLocked, ForeignState or UnknownSchema.
 
         Raise OSError if the operating system refuses access to a file; its content can be good. SQLite alone would open
         a file that it cannot change, fail at the first write, and hide the system's reason.
@@ -135,7 +135,7 @@ class StateMachine:
             self._opened.close()
 
     def database(self) -> Path:
-        """Return the file in force. It changes with `install`, and queries follow it."""
+        """Return the current file. It changes with `install`, and queries follow it."""
         return self._opened.path
 
     @property
@@ -276,7 +276,7 @@ class StateMachine:
         with self._switching, self._writing:
             self._use(new)
             old.close()
-        # Remove the old file last: a query that opens it during the removal must find that another file is in force.
+        # Remove the old file last: a query that opens it during the removal must find that another file is current.
         shutil.rmtree(old.path.parent)
         step("removed")
 

@@ -17,7 +17,7 @@ _READ_ERRORS = (sqlite3.SQLITE_IOERR_READ, _IOERR_CORRUPTFS)
 
 
 class Source(Protocol):
-    """Knows which database file is in force, as a StateMachine does."""
+    """Knows which database file is current, as a StateMachine does."""
 
     def database(self) -> Path: ...
 
@@ -100,7 +100,7 @@ class Views:
                 connection.database.execute("BEGIN")
                 applied_index = read_applied_index(connection.database)
                 # A file that is being removed may have lost its write-ahead log, and then shows an old state. So use
-                # this transaction only if the file is still in force.
+                # this transaction only if the file is still current.
                 if self._source.database() == path:
                     return connection, applied_index
             except sqlite3.Error as e:

@@ -13,7 +13,7 @@ from tests.chaos.checks.short_runs import assert_findings, assert_wrong, reader,
 from tests.chaos.factories import S
 
 ROUTER = "h1:3010"
-RECORD = RunRecord(run="r", doors={ROUTER: "h1"}, finished=True)
+RECORD = RunRecord(run="r", router_hosts={ROUTER: "h1"}, finished=True)
 KILL = FaultRecord(1, "kill", "router", "h1", asked_ns=50 * S)
 
 

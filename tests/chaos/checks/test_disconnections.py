@@ -34,7 +34,7 @@ LATER = replace(EARLIER, window=3, asked_ns=80 * S, recovered_ns=88 * S)
 
 
 def run(*faults: FaultRecord) -> RunRecord:
-    return RunRecord(run="r", doors={ROUTER: "h1"}, faults=faults, finished=True)
+    return RunRecord(run="r", router_hosts={ROUTER: "h1"}, faults=faults, finished=True)
 
 
 def lost_typed(record: RunRecord, last_stored: int, ended: int = 51) -> list[str]:

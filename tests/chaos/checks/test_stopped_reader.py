@@ -40,7 +40,7 @@ def test_the_verdict_depends_on_what_the_stopped_follower_received(
     received: Sequence[int], host: str, cut_off_ns: int, word: Word
 ) -> None:
     follower = StoppedFollowerHistory("stopped-1", "w0", "a:3010", 1, 3, tuple(received), cut_off_ns, ended=True)
-    record = replace(RECORD, doors={"router:3010": "h0", "a:3010": host})
+    record = replace(RECORD, router_hosts={"router:3010": "h0", "a:3010": host})
     verdict = check_run(PLAN, record, replace(SEEN, stopped_followers=(follower,)))
     assert verdict.word is word
     assert not any(checked.waits.disconnected for checked in verdict.faults)

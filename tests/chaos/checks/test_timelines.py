@@ -22,7 +22,7 @@ from tests.chaos.factories import MS, PLAN, POSTS, RECEIVERS, RECORD, SEEN, WRIT
 ALL = list(RECEIVERS[0].deliveries)
 ROUTER = "h1:3010"
 ROUTER_KILLED = replace(  # at 300 ms, and back at 900 ms
-    RECORD, doors={ROUTER: "h1"}, faults=(replace(RECORD.faults[0], target="router"), RECORD.faults[1])
+    RECORD, router_hosts={ROUTER: "h1"}, faults=(replace(RECORD.faults[0], target="router"), RECORD.faults[1])
 )
 BEFORE, BACKLOG, AFTER = [*range(1, 60)], [*range(170, 150, -1)], [*range(171, POSTS + 1)]
 INVENTED = "received although refused or never written"
@@ -75,7 +75,9 @@ def test_one_wrong_delivery_to_a_course_client_fails(second: Sequence[int], wron
 @pytest.mark.parametrize(
     ("record", "seen"),
     [
-        pytest.param(replace(RECORD, doors={ROUTER: "h1"}), with_course(BACKLOG + AFTER), id="by the leader's kill"),
+        pytest.param(
+            replace(RECORD, router_hosts={ROUTER: "h1"}), with_course(BACKLOG + AFTER), id="by the leader's kill"
+        ),
         pytest.param(ROUTER_KILLED, with_course(BACKLOG + AFTER[:80], 1310), id="by a later kill of a slave"),
     ],
 )

@@ -184,7 +184,7 @@ def check_typing(
     got = [Delivery(1, (1 << 30) + n, "c", TYPED[n - 1]) for n in stored]
     receivers = tuple(with_deliveries(receiver, [*receiver.deliveries, *got]) for receiver in RECEIVERS)
     client = CourseHistory("course-1", "c", (CourseTimeline(f"{host}:3010", TYPED, thrown_out_ns),), ended=True)
-    record = changed(doors={"h1:3010": "h1", "h2:3010": "h2"}, faults=(first, RECORD.faults[1]))
+    record = changed(router_hosts={"h1:3010": "h1", "h2:3010": "h2"}, faults=(first, RECORD.faults[1]))
     return check_run(PLAN, record, Histories(WRITERS, receivers, courses=(client,)))
 
 

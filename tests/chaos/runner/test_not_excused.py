@@ -56,7 +56,7 @@ def test_a_post_that_is_lost_when_the_master_beside_its_router_is_killed_fails(
         asyncio.run(service.ready())
         recorder.fault(FaultRecord(1, "kill", "standby", "h2", asked_ns, asked_ns, time.monotonic_ns()))
         finish(inventory_of(service), traffic, recorder, Observer(recorder), print)
-    record = replace(read_record(tmp_path), doors=dict(zip(service.routers, service.names, strict=True)))
+    record = replace(read_record(tmp_path), router_hosts=dict(zip(service.routers, service.names, strict=True)))
     verdict = check_run(Plan(1, 1.0, ()), record, read_histories(tmp_path))
     assert verdict.word is Word.FAIL
     assert list(ended.typed)[-1] in [finding.text for finding in verdict.course.lost]

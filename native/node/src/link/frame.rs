@@ -6,7 +6,7 @@ use prost::encoding::{encode_key, encode_varint, WireType};
 use prost::Message as _;
 use protobuf::Message as _;
 use raft::eraftpb::Message;
-use tinysns_member::{Frame, Item, Lag, LogEnd, Probe, Stage};
+use tinysns_member::{Frame, Item, Lag, LagQuery, LogEnd, Stage};
 use tinysns_wire::{self as wire, link_frame};
 
 /// The size limit of a frame. Raft messages have at most 1 MiB of entries, or one larger entry. Forward
@@ -58,11 +58,11 @@ pub fn encode(frame: &Frame, out: &mut Vec<u8>) {
             let end = wire::LinkLogEnd { lost_leader, lost_term, last_term, last_index };
             encode_wire(link_frame::Frame::LogEnd(end), out);
         }
-        Frame::Probe(Probe { sent_at, aside }) => {
+        Frame::LagQuery(LagQuery { sent_at, aside }) => {
             let aside =
                 aside.iter().map(|(node, stage)| wire::LinkAside { node: *node, stage: *stage as i32 }).collect();
-            let probe = wire::LinkProbe { sent_at_us: microseconds(*sent_at), aside, ..Default::default() };
-            encode_wire(link_frame::Frame::Pulse(wire::LinkPulse { probe: Some(probe), ..Default::default() }), out);
+            let query = wire::LinkProbe { sent_at_us: microseconds(*sent_at), aside, ..Default::default() };
+            encode_wire(link_frame::Frame::Pulse(wire::LinkPulse { probe: Some(query), ..Default::default() }), out);
         }
         Frame::Lag { sent_at, lag: Lag { time, stage } } => {
             let lag =
@@ -111,10 +111,10 @@ pub fn decode(body: &[u8]) -> Result<Received, Garbled> {
         link_frame::Frame::LogEnd(wire::LinkLogEnd { lost_leader, lost_term, last_term, last_index }) => {
             Ok(Received::Frame(Frame::LogEnd(LogEnd { lost_leader, lost_term, last_term, last_index })))
         }
-        link_frame::Frame::Pulse(wire::LinkPulse { probe: Some(probe), .. }) => {
-            let sent_at = Duration::from_micros(probe.sent_at_us);
-            let aside = probe.aside.iter().map(|member| (member.node, stage(member.stage()))).collect();
-            Ok(Received::Frame(Frame::Probe(Probe { sent_at, aside })))
+        link_frame::Frame::Pulse(wire::LinkPulse { probe: Some(query), .. }) => {
+            let sent_at = Duration::from_micros(query.sent_at_us);
+            let aside = query.aside.iter().map(|member| (member.node, stage(member.stage()))).collect();
+            Ok(Received::Frame(Frame::LagQuery(LagQuery { sent_at, aside })))
         }
         link_frame::Frame::Pulse(wire::LinkPulse { lag: Some(answer), .. }) => {
             let lag = Lag { time: Duration::from_micros(answer.lag_us), stage: stage(answer.stage()) };
@@ -194,7 +194,7 @@ mod tests {
             Frame::Forward { term: 7, items: vec![item(1), item(2)] },
             Frame::LogEnd(LogEnd { lost_leader: 1, lost_term: 7, last_term: 7, last_index: 43 }),
             Frame::Raft(Message::default()),
-            Frame::Probe(Probe {
+            Frame::LagQuery(LagQuery {
                 sent_at: Duration::from_micros(9),
                 aside: [(2, Stage::Line), (4, Stage::Log)].into(),
             }),

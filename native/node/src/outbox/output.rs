@@ -40,7 +40,7 @@ pub enum Output {
     /// The leader has confirmed the reads with these tickets. Answer them once the state has applied `index`.
     Reads { tickets: Vec<Ticket>, index: u64 },
     /// The answer to the oldest unanswered call of `change`, which changes the members. Pass it to that caller.
-    /// `None`: the change is proposed, or in force already. An `Objection` says why it was not proposed.
+    /// `None`: the change is proposed, or in effect already. An `Objection` says why it was not proposed.
     Decided(Option<Objection>),
     /// This member is too far behind for the leader's log. Fetch a snapshot at `index` or later, and call `installed`.
     StateWanted { index: u64 },
@@ -48,7 +48,7 @@ pub enum Output {
     /// End the process, and do not start it with this data again.
     RolledBack { peer: NodeId, incarnation: u64 },
 
-    // News for people. Log them, and let nothing depend on them: see `is_news_for_people`.
+    // News for people. They may be dropped (`is_news_for_people`), so only logs and diagnoses may use them.
     /// A new leader is known, or the same one in a new term. `loss` is `None` unless this member had lost its leader.
     Elected { at: UnixNs, view: View, loss: Option<Loss> },
     /// This member leads, and the first entry of its term is committed.
