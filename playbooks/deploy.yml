@@ -10,7 +10,7 @@
   vars:
     members_may_change: true
 
-- name: Check the running release
+- name: Warn if this deploy must stop the service
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
@@ -30,7 +30,7 @@
 - name: Install
   ansible.builtin.import_playbook: parts/install.yml
 
-- name: Replace a release before 0.3.0
+- name: Restart all processes at once, if the running release is too old
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
@@ -53,7 +53,7 @@
   ansible.builtin.import_playbook: parts/add_members.yml
 
 - name: Verify
-  ansible.builtin.import_playbook: verify.yml
+  ansible.builtin.import_playbook: parts/wait_until_healthy.yml
 
 - name: Check what the processes run
   ansible.builtin.import_playbook: parts/check_processes.yml

@@ -4,7 +4,7 @@
   ansible.builtin.import_playbook: preflight.yml
 
 - name: Check that the cluster is healthy
-  ansible.builtin.import_playbook: verify.yml
+  ansible.builtin.import_playbook: parts/wait_until_healthy.yml
 
 - name: Give up the rollback
   hosts: taking_part

@@ -18,7 +18,7 @@
   vars:
     lock_defers_problems: true  # the last play refuses them, together with all others
 
-- name: Inspect the hosts to remove
+- name: Inspect the hosts to remove, if any
   hosts: "{{ groups['tinysns_removed'] | default(['!all']) }}"
   gather_facts: false
   any_errors_fatal: true
@@ -30,7 +30,7 @@
         name: tinysns.cluster.members
         tasks_from: inspect.yml
 
-- name: Check the hosts  # adds reachable hosts to the group `taking_part`
+- name: Check the hosts, and plan the members  # adds reachable hosts to the group `taking_part`
   hosts: tinysns_hosts
   gather_facts: false
   any_errors_fatal: true

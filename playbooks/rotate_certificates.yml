@@ -24,7 +24,7 @@
       run_once: true
 
 - name: Check that the cluster is healthy
-  ansible.builtin.import_playbook: verify.yml
+  ansible.builtin.import_playbook: parts/wait_until_healthy.yml
 
 - name: Trust a new CA beside the old one
   ansible.builtin.import_playbook: parts/rotation_step.yml

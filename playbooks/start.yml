@@ -29,4 +29,4 @@
       when: "'router' in group_names"
 
 - name: Verify
-  ansible.builtin.import_playbook: verify.yml
+  ansible.builtin.import_playbook: parts/wait_until_healthy.yml

@@ -39,7 +39,7 @@
   ansible.builtin.import_playbook: parts/build_releases.yml
 
 - name: Check that the cluster is healthy
-  ansible.builtin.import_playbook: verify.yml
+  ansible.builtin.import_playbook: parts/wait_until_healthy.yml
 
 - name: Save the running release
   hosts: taking_part
@@ -76,7 +76,7 @@
 - name: Install
   ansible.builtin.import_playbook: parts/install.yml
 
-- name: Replace a release before 0.3.0
+- name: Restart all processes at once, if the running release is too old
   hosts: taking_part
   gather_facts: false
   become: true
@@ -141,7 +141,7 @@
             path: /run/tinysns-probe.json
             timeout: 60
 
-        - name: Refresh the router
+        - name: Restart the router if it is outdated
           ansible.builtin.import_role:
             name: tinysns.cluster.router
             tasks_from: refresh.yml
@@ -155,7 +155,7 @@
   ansible.builtin.import_playbook: parts/revive_masters.yml
   when: not release_needs_stop
 
-- name: Upgrade the masters, the leader last
+- name: Upgrade the next master, the leader last
   hosts: "{{ slave_turns }}"
   vars_files: ../roles/slave/vars/main.yml
   gather_facts: false
@@ -167,7 +167,7 @@
         - not release_needs_stop and groups['upgrade_failed'] is not defined
         - inventory_hostname in members_plan.voters
       block:
-        - name: Refresh the slave
+        - name: Restart the slave if it is outdated
           ansible.builtin.import_role:
             name: tinysns.cluster.slave
             tasks_from: refresh.yml
@@ -202,7 +202,7 @@
   when: groups['upgrade_failed'] is defined
 
 - name: Verify
-  ansible.builtin.import_playbook: verify.yml
+  ansible.builtin.import_playbook: parts/wait_until_healthy.yml
 
 - name: Check what the processes run
   ansible.builtin.import_playbook: parts/check_processes.yml

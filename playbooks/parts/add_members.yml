@@ -1,5 +1,5 @@
 # Adds new members. A part of deploy.yml, after the restarts: a master connects only to the hosts that it has loaded.
-- name: Add new members
+- name: Add new hosts to the cluster, if any
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true

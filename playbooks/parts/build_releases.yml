@@ -1,6 +1,6 @@
 # Builds the missing releases on this machine, one for each Python version and machine type of the hosts.
 # A part of deploy.yml, upgrade.yml and replace.yml. It runs before they change a host, because a build can fail.
-- name: Build the releases
+- name: Build the release on this machine
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true

@@ -1,5 +1,5 @@
 # Promotes, demotes and removes members, while the settings of all hosts still list them. A part of deploy.yml.
-- name: Move and remove members
+- name: Remove members, change votes and empty replaced hosts, if any
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true

@@ -1,6 +1,6 @@
 # Checks that every process runs the installed release and files.
-# A part of deploy.yml, upgrade.yml, replace.yml and start_and_verify.yml, after their restarts and verify.yml.
-- name: Check what the processes run
+# A part of deploy.yml, upgrade.yml, replace.yml and start_and_verify.yml, once the service is healthy.
+- name: Check that every process runs the installed files
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true

@@ -1,5 +1,5 @@
 # Removes old releases, and lists the hosts that were skipped. The last part of deploy.yml and replace.yml.
-- name: Clean up
+- name: Remove old releases, and show the result
   hosts: taking_part
   gather_facts: false
   become: true

@@ -1,5 +1,5 @@
 # Adds replaced voters, and removes the service from former members. A part of deploy.yml, before the restarts.
-- name: Add replaced voters
+- name: Add replaced voters to the cluster, if any
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true
@@ -14,7 +14,7 @@
         members_steps: "{{ members_plan.between }}"
         members_host: "{{ item.host }}"  # if its address is new, only its own backup router knows it
 
-- name: Remove the service from former members
+- name: Uninstall the service from removed hosts, if any
   hosts: "{{ members_plan.leaving | default([]) | map(attribute='host') | list or '!all' }}"
   gather_facts: false
   any_errors_fatal: true

@@ -2,7 +2,7 @@
 # A part of deploy.yml, upgrade.yml and replace.yml. Running processes stay as they are until a later play.
 # A host that fails drops out. Unless it is a reader, require_voters.yml then ends the playbook.
 # The roles do not check their settings again, because preflight.yml has done it.
-- name: Install the release
+- name: Install the release and the certificates
   hosts: taking_part
   gather_facts: false
   become: true
@@ -36,7 +36,7 @@
       vars:
         cluster_files: "{{ cluster_scripts + pki_files }}"
 
-- name: Set up masters and slaves
+- name: Create the cluster once, and start the slaves and their masters
   hosts: slaves:&taking_part
   gather_facts: false
   become: true
@@ -51,7 +51,7 @@
         name: tinysns.cluster.slave
         rolespec_validate: false
 
-- name: Set up the router
+- name: Configure and start the router
   hosts: router:&taking_part
   gather_facts: false
   become: true
@@ -61,10 +61,10 @@
         name: tinysns.cluster.router
         rolespec_validate: false
 
-- name: Go on without readers that have failed
+- name: Require the router and all voters
   ansible.builtin.import_playbook: require_voters.yml
 
-- name: Finish the installation
+- name: Flush the new files to disk, and remove a router that has moved
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true

@@ -1,6 +1,6 @@
 # Ends the playbook if the router or a voter has failed in an earlier play. A part of install.yml and
 # start_and_verify.yml, before their restarts.
-- name: Go on without readers that have failed
+- name: Check that neither the router nor a voter has failed
   hosts: taking_part
   gather_facts: false
   any_errors_fatal: true

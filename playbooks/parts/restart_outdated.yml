@@ -8,7 +8,7 @@
   max_fail_percentage: 0
   become: true
   tasks:
-    - name: Refresh the router
+    - name: Restart the router if it is outdated
       ansible.builtin.import_role:
         name: tinysns.cluster.router
         tasks_from: refresh.yml
@@ -16,14 +16,14 @@
 - name: Restart outdated masters that do not serve
   ansible.builtin.import_playbook: revive_masters.yml
 
-- name: Restart outdated masters one at a time
-  hosts: "{{ slave_turns }}"
+- name: Restart the next outdated voter, the leader last
+  hosts: "{{ slave_outdated_turns }}"
   vars_files: ../../roles/slave/vars/main.yml
   gather_facts: false
   become: true
   serial: 1  # a failed batch ends the playbook; with any_errors_fatal, an unreachable host would not
   tasks:
-    - name: Refresh the slave
+    - name: Restart the slave if it is outdated
       ansible.builtin.import_role:
         name: tinysns.cluster.slave
         tasks_from: refresh.yml
@@ -31,7 +31,7 @@
 - name: Restart outdated readers
   ansible.builtin.import_playbook: restart_readers.yml
 
-- name: Start a router that has moved
+- name: Start the router on its new host, if it has moved
   hosts: router:&taking_part
   gather_facts: false
   any_errors_fatal: true

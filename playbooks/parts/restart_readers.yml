@@ -6,7 +6,7 @@
   become: true
   serial: 50%
   tasks:
-    - name: Refresh the slave
+    - name: Restart the slave if it is outdated
       ansible.builtin.import_role:
         name: tinysns.cluster.slave
         tasks_from: refresh_reader.yml

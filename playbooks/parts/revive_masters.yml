@@ -7,7 +7,7 @@
   max_fail_percentage: 0
   become: true
   tasks:
-    - name: Revive the slave
+    - name: Restart an outdated voter unless its master serves
       ansible.builtin.include_role:
         name: tinysns.cluster.slave
         tasks_from: revive.yml

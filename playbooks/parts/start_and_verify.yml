@@ -10,7 +10,7 @@
         name: tinysns.cluster.slave
         tasks_from: service.yml
 
-- name: Go on without readers that have failed
+- name: Require the router and all voters
   ansible.builtin.import_playbook: require_voters.yml
 
 - name: Check whether the router is outdated
@@ -29,7 +29,7 @@
   ansible.builtin.import_playbook: restart_outdated.yml
 
 - name: Verify
-  ansible.builtin.import_playbook: ../verify.yml
+  ansible.builtin.import_playbook: wait_until_healthy.yml
 
 - name: Check what the processes run
   ansible.builtin.import_playbook: check_processes.yml

@@ -1,7 +1,7 @@
 # Locks the service until this playbook ends, so that no other playbook changes it.
 # A part of preflight.yml, and of playbooks that do not run preflight.yml, because hosts may be down.
 # It locks every host that can be reached, also outside --limit: two inventories of a cluster may share only one host.
-- name: Lock the service
+- name: Lock out other playbooks
   hosts: tinysns_hosts
   gather_facts: false
   any_errors_fatal: true

@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 import tarfile
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -124,6 +125,8 @@ def test_a_deploy_restarts_each_outdated_slave_once_and_the_leader_last(tmp_path
     assert restarts == ["m2", "m3", "m1"]
     assert run.machines(DELETION) == set()
     assert f"sns-chaos run -i {tmp_path}/hosts.yml --allow c1\n" in run.outcome.output
+    plays = Counter(re.findall(r"^PLAY \[(.*)\]", run.outcome.output, re.MULTILINE))
+    assert [times for times in plays.values() if times > 1] == [len(restarts)], plays
 
 
 @pytest.mark.usefixtures("each_ansible")
@@ -211,16 +214,18 @@ def test_a_run_that_cannot_work_is_refused(tmp_path: Path, option: str, strategy
     assert "Take the lock" not in outcome.output
 
 
-def test_the_leader_is_restarted_last_in_every_round(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("turns", "expected"), [("slave_turns", "acb cba"), ("slave_outdated_turns", "ab ba")])
+def test_the_leader_is_restarted_last_in_every_round(tmp_path: Path, turns: str, expected: str) -> None:
     variables = str(REPOSITORY / "roles" / "slave" / "vars" / "main.yml")
     plays: list[dict[str, object]] = [
-        {"hosts": "a:b:c", "tasks": [{"ansible.builtin.group_by": {"key": "taking_part"}}]}
+        {"hosts": "a:b:c", "tasks": [{"ansible.builtin.group_by": {"key": "taking_part"}}]},
+        {"hosts": "a", "tasks": [{"ansible.builtin.group_by": {"key": "outdated_standbys"}}]},
     ]
     for leader in "ba":
         plays += [
             {"hosts": leader, "tasks": [{"ansible.builtin.group_by": {"key": "leads"}}]},
             {
-                "hosts": "{{ slave_turns }}",
+                "hosts": f"{{{{ {turns} }}}}",
                 "vars_files": [variables],
                 "serial": 1,
                 "tasks": [{"ansible.builtin.debug": {"msg": "turn of {{ inventory_hostname }}"}}],
@@ -229,7 +234,7 @@ def test_the_leader_is_restarted_last_in_every_round(tmp_path: Path) -> None:
     playbook = tmp_path / "turns.yml"
     playbook.write_text(yaml.safe_dump([{"gather_facts": False, **one} for one in plays]))
     outcome = play(str(playbook), "-i", str(inventory(tmp_path)))
-    assert re.findall(r"turn of (\w)", outcome.output) == [*"acb", *"cba"], outcome.output
+    assert re.findall(r"turn of (\w)", outcome.output) == [*expected.replace(" ", "")], outcome.output
 
 
 def test_problems_are_reported_even_while_the_first_host_is_down(tmp_path: Path) -> None:
@@ -241,11 +246,12 @@ def test_problems_are_reported_even_while_the_first_host_is_down(tmp_path: Path)
         program.write_text(f"#!/bin/sh\necho '{found}'\necho 'not well: d refuses' >&2\nexit 3\n")
         program.chmod(0o755)
     verify = tmp_path / "verify.yml"
-    verify.write_text(with_another_sns("verify.yml", tmp_path))
+    verify.write_text(with_another_sns("parts/wait_until_healthy.yml", tmp_path))
     path = all_but_the_first_are_here(tmp_path)
     first = {"hosts": "all", "gather_facts": False, "tasks": [{"ansible.builtin.command": "true"}]}
     playbook = tmp_path / "start.yml"
-    playbook.write_text(yaml.safe_dump([first, {"ansible.builtin.import_playbook": str(verify)}]))
+    imports = [{"ansible.builtin.import_playbook": part} for part in (INVOCATION, str(verify))]
+    playbook.write_text(yaml.safe_dump([first, *imports]))
     environment = os.environ | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     outcome = play(str(playbook), "-i", str(path), "-e", "verify_seconds=1", environment=environment)
     assert outcome.status != 0

@@ -19,8 +19,9 @@
   ansible.builtin.include_tasks: compare.yml
   when: slave_revived is not skipped
 
-- name: Record the leader and the readers
+- name: Group the outdated hosts by role  # later plays restart these groups
   ansible.builtin.group_by:
-    key: "{{ 'leads' if slave_votes else 'without_vote' }}"
+    key: >-
+      {{ 'without_vote' if not slave_votes
+         else 'leads' if slave_health.leader == inventory_hostname else 'outdated_standbys' }}
   changed_when: false
-  when: not slave_votes or slave_health.leader == inventory_hostname

@@ -13,6 +13,8 @@ slave_others_down: "{{ slave_health.down | reject('eq', inventory_hostname) }}"
 # The order in which a play restarts the masters. The leader comes last, so that leadership moves only once. revive.yml
 # adds it to the group `leads`. If a playbook restarts all masters again, earlier leaders come before the current one.
 slave_turns: "{{ slave_taking_part | reject('in', slave_leaders) | list + slave_leaders or ['!all'] }}"
+slave_outdated_turns: >-
+  {{ slave_turns | select('in', groups['outdated_standbys'] | default([]) + slave_leaders) | list or ['!all'] }}
 slave_taking_part: "{{ groups['slaves'] | default([]) | select('in', groups['taking_part'] | default([])) }}"
 slave_leaders: "{{ groups['leads'] | default([]) }}"
 
