@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeAlias
 
@@ -17,11 +18,12 @@ from bench.figures.results import Result
 from bench.results import Results, number
 from bench.tables import of_report, paragraphs, table
 from chaos.errors import CannotRun
+from chaos.measures.recovery import Outcome
 from chaos.measures.waits import Client
 from chaos.records.plan import LASTS
 from chaos.report import build
 from chaos.report.rows import LEADER_KILLS, NO_FAULT, Row
-from chaos.report.tables import PROBED, downtimes, faults_of, longest_waits
+from chaos.report.tables import PROBED, Cell, downtimes, faults_of, longest_waits
 
 _Report: TypeAlias = Mapping[str, Any]
 
@@ -65,10 +67,23 @@ def faults(result: Result) -> Iterator[Block]:
     text = paragraphs(
         result.stamp.heading,
         f"Lasting faults were undone after {seconds:g} s. {_outcome(run)}",
-        of_report(longest_waits(others | {NO_FAULT: rows[NO_FAULT]}, PROBED)),
+        _table_of_faults(others | {NO_FAULT: rows[NO_FAULT]}),
         *(f"Not measured: {sentence}." for sentence in run["left_out"]),
     )
     yield Block(FIGURES, "faults", text)
+
+
+def _table_of_faults(rows: Mapping[str, Row]) -> str:
+    """Return the longest waits, with one column for the recovery of all kinds of clients."""
+    waits = longest_waits({name: replace(row, recovery={}) for name, row in rows.items()}, PROBED)
+    lines = {name: (*cells, Cell(_recovered(rows[name]))) for name, cells in waits.lines.items()}
+    return of_report(replace(waits, headings=(*waits.headings, "recovered"), lines=lines))
+
+
+def _recovered(row: Row) -> str:
+    """Return the count of the kind of client that has recovered least often. Empty if the fault does not last."""
+    counts = [row.recovery[kind].get(Outcome.RECOVERED, 0) for kind in PROBED if kind in row.recovery]
+    return f"{min(counts)} of {row.times}" if counts else ""
 
 
 def _rows(run: _Report) -> dict[str, Row]:

@@ -1,5 +1,6 @@
 """`make figures` writes each part into its blocks of the pages, and the README agrees with the page of figures."""
 
+import json
 import re
 import shlex
 import shutil
@@ -147,6 +148,20 @@ def test_the_table_of_faults_refuses_short_faults(checkout: Path) -> None:
     simulate_lasting(checkout, windows=2)
     build(checkout)
     assert "--window-seconds 60" in run("--faults", ".").output
+
+
+@pytest.mark.usefixtures("empty_picture")
+def test_the_table_of_faults_has_one_column_with_the_fewest_recoveries(checkout: Path) -> None:
+    simulate_lasting(checkout, windows=3)
+    build(checkout)
+    report = json.loads(Path("report.json").read_text())
+    report["plan"]["window_seconds"] = 60
+    recovery = {"writes": {"recovered": 3}, "timeline": {"not recovered": 2, "recovered": 1}}
+    report["downtime"]["partition of leader"]["recovery"] = recovery
+    Path("report.json").write_text(json.dumps(report))
+    assert run("--faults", ".").exception is None
+    block = read_block(FIGURES, "faults")
+    assert (block.count("recovered"), re.findall(r"\| (\d of \d) \|\n", block)) == (1, ["1 of 3"])
 
 
 def test_the_run_for_the_table_of_faults_has_three_long_samples_of_each_kind() -> None:
