@@ -147,7 +147,7 @@ bench-slow: setup-peers  ## measure slow masters, slow lines and lasting faults 
 bench-peers: setup-peers  ## measure Tiny SNS beside etcd, and NATS if nats-server is on the PATH (BENCH="--only kill")
 	$(VENV)/python -m bench peers $(BENCH)
 
-evaluation: setup-lab  ## run the assignment's evaluation and write it to build/evaluation (about two minutes)
+evaluation: setup-lab  ## run the assignment's evaluation and write it to build/evaluation (under three minutes)
 	lab/hosts exec $(VENV)/python -m bench evaluation $(EVALUATION)
 
 figures: setup  ## measure the figures in the docs, and write them there (FIGURES="--only peers")

@@ -19,7 +19,7 @@ from chaos.hosts.inventory import read_inventory
 from chaos.hosts.local_inventory import read_playground
 from chaos.report import build, publish
 
-_WINDOW_SECONDS = 4.0
+_WINDOW_SECONDS = 6.0  # in shorter ones, the restarts leave two slow cores too little idle time
 
 
 @click.command()
