@@ -12,6 +12,7 @@ Some releases have two clusters. From 0.3.0 on, each has a reader (h4) and delet
     0.4.0-keys      recorded post keys, a sign-up, a rise of the level, and an expiry that the state of h4 lacks
     0.5.0           level 5: deletions and posts with keys are numbered writes in its log
     0.5.0-commands  recorded commands with their answers, changed members, and entries that the state of h3 lacks
+    0.6.0           the format of 0.5.0, without log files that are kept for reuse
 
 record.py writes the files of a new release.
 """
@@ -27,7 +28,10 @@ import msgspec
 
 from tinysns.client import Listing, TimelinePost
 
-RELEASES = ("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys", "0.5.0", "0.5.0-commands")
+RELEASES = (
+    *("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys"),
+    *("0.5.0", "0.5.0-commands", "0.6.0"),
+)
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
 
