@@ -36,6 +36,24 @@ async def test_an_outage_causes_one_notice_at_its_start_and_one_at_its_end() -> 
     assert over.seconds >= begun.seconds
 
 
+@pytest.mark.parametrize(("more_seconds", "are_over"), [(900, [False, True]), (1100, [False, True, False, True])])
+async def test_a_younger_wait_gets_the_whole_time_again_after_a_notice(more_seconds: int, are_over: list[bool]) -> None:
+    told: list[Wait] = []
+    waits, loop = Waits(told.append, 1000.0), asyncio.get_running_loop()
+
+    async def let_pass(seconds: float) -> None:
+        end = loop.time() + seconds
+        await fast_forward(lambda: loop.time() >= end, seconds)
+
+    with (older := waits.waiting("a list")):
+        await let_pass(500)
+        with waits.waiting("a write"):
+            await let_pass(600)
+            older.end()
+            await let_pass(more_seconds)
+    assert [wait.over for wait in told] == are_over
+
+
 async def test_a_failover_causes_no_notice() -> None:
     told: list[Wait] = []
     # A failover that waited for any timeout would be told, one on a busy machine is not.

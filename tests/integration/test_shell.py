@@ -88,11 +88,11 @@ async def test_an_outage_prints_one_line(friends: Friends, bob: Terminal) -> Non
     bob.type("timeline\r")
     await sees(bob, "Now you are in the timeline\n")
     masters = [friends.service.master_pid(name) for name in friends.service.names]
-    began = time.monotonic()
     for pid in masters:
         os.kill(pid, signal.SIGSTOP)
     bob.type("kept\r")
     await sees(bob, "(no answer for ")
+    continued = time.monotonic()
     for pid in masters:
         os.kill(pid, signal.SIGCONT)
     await friends.service.ready()
@@ -100,10 +100,9 @@ async def test_an_outage_prints_one_line(friends: Friends, bob: Terminal) -> Non
         async for post in client.timeline(friends.ann):
             assert post.text == "kept"
             break
-    seconds = time.monotonic() - began
     bob.type("\x03")
     shown = await sees(bob, "Cmd> ")
-    if seconds < 2 * Limits().notice_seconds:  # else the timeline may have waited as long
+    if time.monotonic() - continued < Limits().notice_seconds:  # a slower recovery is worth another line
         assert "(no answer" not in shown
 
 

@@ -1,6 +1,7 @@
 """Notify a user interface when the service keeps its user waiting, and when the wait is over.
 
 A failover is too short to cause a notice. A longer outage causes one, however many calls and timelines wait.
+Their answers arrive one by one, so the waits that remain at the end of a notice count from that moment.
 A program that takes no notices gets a warning in its log instead.
 """
 
@@ -18,7 +19,7 @@ WARNING_SECONDS = 5.0  # longer than the failover of a crowd, and shorter than t
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """A notice: a call or timeline waits for the service or, if `over` is true, none does."""
+    """A notice: a call or timeline waits for the service or, if `over` is true, no long wait is left."""
 
     what: str  # for people: "a write", "the timeline of 'bob'"
     seconds: float  # length of the wait until now
@@ -38,6 +39,7 @@ class Waits:
         self._since = OrderedDict[Waiting, float]()  # the oldest first
         self._notice: Wait | None = None
         self._began = 0.0  # of the wait in `_notice`
+        self._notice_ended = 0.0
         self._timer: asyncio.TimerHandle | None = None
         self._loop: asyncio.AbstractEventLoop | None = None  # of the last wait that began
 
@@ -73,15 +75,16 @@ class Waits:
         if loop is None or loop.is_closed():  # the garbage collector ends the waits of a client that was not closed
             return
         oldest, since = next(iter(self._since.items()), (None, 0.0))
-        if oldest is not None and loop.time() - since >= self._after_seconds:
+        counted_seconds = loop.time() - max(since, self._notice_ended)
+        if oldest is not None and counted_seconds >= self._after_seconds:
             if notice is None:
                 self._began, self._notice = since, Wait(oldest.what, loop.time() - since, oldest.reason, over=False)
                 _notify(on_wait, self._notice)
             return
         if oldest is not None and timer is None:
-            self._timer = loop.call_later(since + self._after_seconds - loop.time(), self._check, on_wait)
+            self._timer = loop.call_later(self._after_seconds - counted_seconds, self._check, on_wait)
         if notice is not None:
-            self._notice = None
+            self._notice, self._notice_ended = None, loop.time()
             _notify(on_wait, Wait(notice.what, loop.time() - self._began, notice.reason, over=True))
 
 
