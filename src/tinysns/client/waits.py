@@ -1,7 +1,7 @@
 """Notify a user interface when the service keeps its user waiting, and when the wait is over.
 
-A failover is too short to cause a notice. A longer outage causes one, however many calls and timelines wait.
-Their answers arrive one by one, so the waits that remain at the end of a notice count from that moment.
+A failover is too short to cause a notice. Long waits that overlap share one, however many they are.
+Answers arrive one by one after an outage. So after `over`, the remaining waits count from zero.
 A program that takes no notices gets a warning in its log instead.
 """
 
@@ -39,7 +39,7 @@ class Waits:
         self._since = OrderedDict[Waiting, float]()  # the oldest first
         self._notice: Wait | None = None
         self._began = 0.0  # of the wait in `_notice`
-        self._notice_ended = 0.0
+        self._notice_ended_at = 0.0
         self._timer: asyncio.TimerHandle | None = None
         self._loop: asyncio.AbstractEventLoop | None = None  # of the last wait that began
 
@@ -75,7 +75,7 @@ class Waits:
         if loop is None or loop.is_closed():  # the garbage collector ends the waits of a client that was not closed
             return
         oldest, since = next(iter(self._since.items()), (None, 0.0))
-        counted_seconds = loop.time() - max(since, self._notice_ended)
+        counted_seconds = loop.time() - max(since, self._notice_ended_at)
         if oldest is not None and counted_seconds >= self._after_seconds:
             if notice is None:
                 self._began, self._notice = since, Wait(oldest.what, loop.time() - since, oldest.reason, over=False)
@@ -84,7 +84,7 @@ class Waits:
         if oldest is not None and timer is None:
             self._timer = loop.call_later(self._after_seconds - counted_seconds, self._check, on_wait)
         if notice is not None:
-            self._notice, self._notice_ended = None, loop.time()
+            self._notice, self._notice_ended_at = None, loop.time()
             _notify(on_wait, Wait(notice.what, loop.time() - self._began, notice.reason, over=True))
 
 
