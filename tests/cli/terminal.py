@@ -37,6 +37,11 @@ def piped(*arguments: str) -> "subprocess.Popen[str]":
     return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True, bufsize=1, env=environment({}))
 
 
+def errors(text: str) -> str:
+    """Return standard error, without the notices that a busy machine causes."""
+    return re.sub(r"(?m)^\(no answer for .*\n", "", text)
+
+
 class Terminal:
     """80 columns. `raw` is every byte that it got to see."""
 

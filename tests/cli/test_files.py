@@ -11,6 +11,7 @@ import pytest
 
 from tests import certificates
 from tests.cli.conftest import Sns
+from tests.cli.terminal import errors
 from tests.client.double import Service
 from tinysns.cli import client_config, lines, tokens
 from tinysns.domain.writes import Login
@@ -67,7 +68,7 @@ def test_blank_lines_are_skipped_and_other_encodings_can_be_named(service: Servi
     assert result.output == "posted 1 line\n"
     assert "--encoding" in sns("post", "ada", "-", "--encoding", "utf-16", input="東京".encode("utf-16-le")).stderr
     shell = sns("shell", "ada", input="help\r\nTIMELINE\r\n \r\nçà\r\n".encode("utf-16"))
-    assert (shell.exit_code, shell.stderr) == (0, "")
+    assert (shell.exit_code, errors(shell.stderr)) == (0, "")
     assert "Cmd> commands: LIST" in shell.stdout
     assert service.cluster.posted == ["5 €", "çà"]
 

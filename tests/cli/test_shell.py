@@ -1,7 +1,6 @@
 """`sns shell` in a pipe: what scripts get to see, and with which status it ends."""
 
 import os
-import re
 import signal
 import subprocess
 import sys
@@ -11,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.cli.conftest import Sns
-from tests.cli.terminal import environment, piped
+from tests.cli.terminal import environment, errors, piped
 from tests.client.double import NOWHERE, Service
 from tests.waiting import until
 from tinysns.domain.writes import Follow, Login, Post
@@ -27,11 +26,6 @@ TITLE = """
 """
 HELP = "sns: commands: LIST, FOLLOW <username>, UNFOLLOW <username>, TIMELINE, EXIT (or QUIT)\n"
 IN_THE_TIMELINE = "Cmd> Command completed successfully\nNow you are in the timeline\n"
-
-
-def errors(text: str) -> str:
-    """Return standard error, without the notices that a busy machine causes."""
-    return re.sub(r"(?m)^\(no answer for .*\n", "", text)
 
 
 @pytest.fixture

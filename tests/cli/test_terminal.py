@@ -107,6 +107,8 @@ def test_an_interrupt_drops_the_line_and_then_ends_the_shell(bob: Callable[[], T
 
 def test_interrupt_ends_waiting_for_an_answer(service: Service, bob: Callable[[], Terminal]) -> None:
     terminal = bob()
+    terminal.type("list\r")
+    terminal.sees("All users: ")  # a notice names the oldest wait, which could be the first refresh of the names
     service.cluster.faults = {"lose the command": 1.0}  # and answer all else that the shell asks for
     terminal.type("follow ann\r")
     terminal.sees(": a write waits;")

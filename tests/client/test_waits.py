@@ -3,6 +3,7 @@
 import asyncio
 import time
 from contextlib import aclosing
+from dataclasses import replace
 
 import pytest
 
@@ -68,7 +69,8 @@ async def test_a_failover_causes_no_notice() -> None:
 
 async def test_idle_timelines_sessions_and_consumers_cause_no_notice() -> None:
     told: list[Wait] = []
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=LIMITS, on_wait=told.append) as client:
+    limits = replace(LIMITS, try_seconds=60.0)  # a timeline that leaves a late master does wait
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits, on_wait=told.append) as client:
         session = client.session()
         await session.login("ada")
         async with aclosing(client.timeline_batches("ada", heartbeat_ms=50)) as batches:

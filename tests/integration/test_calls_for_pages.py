@@ -10,6 +10,7 @@ from dataclasses import replace
 
 import pytest
 
+from tests.waiting import until
 from tinysns.client import Client, Definite, DeletedPost, Indefinite, Reason, SnsError, Timeline, User
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.service.timelines.opening import FIRST_PAGE_POSTS
@@ -114,6 +115,7 @@ async def test_a_post_with_a_key_takes_effect_once_after_a_timeout_in_any_client
 ) -> None:
     ann, bob = users
     async with service.client(replace(HOWEVER_SLOW, deadline_seconds=0.5)) as impatient:
+        await until(lambda: impatient.connected)  # a post that was never sent fails with Definite
         pids = [service.master_pid(name) for name in service.names]
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)

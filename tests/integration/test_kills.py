@@ -3,6 +3,7 @@
 import asyncio
 import os
 import signal
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -63,8 +64,15 @@ async def test_each_host_knows_the_new_leader_and_the_reason(service: LocalClust
     dead = await service.leader()
     service.kill_master(dead)
     leader = await service.leader()
+    told: dict[str, str] = {}
+
+    async def has_logged_election(name: str) -> bool:  # a master logs it after a pause
+        told.clear()
+        told.update(why.lines(await asyncio.to_thread(why.look, service.folder / name)))
+        return "lacks this election" not in told.get("because", "")
+
     for name in service.names:
-        told = dict(why.lines(await asyncio.to_thread(why.look, service.folder / name)))
+        await until(partial(has_logged_election, name), f"{name} logs the election")
         assert told["leads"].startswith(f"{leader} since ")
         if name == dead:
             assert "killed by SIGKILL" in told["master"]

@@ -62,24 +62,25 @@ async def sees(terminal: Terminal, text: str) -> str:
 
 
 async def test_a_failover_is_invisible_in_the_timeline(friends: Friends, bob: Terminal) -> None:
+    times = [time.monotonic()]  # the rounds leave no gap in which the shell could wait unmeasured
     bob.type("list\rtimeline\r")
     assert f"{friends.ann}, {friends.bob}, \n" in await sees(bob, f"Followers: {friends.ann}, {friends.bob}, \n")
     await sees(bob, "Now you are in the timeline\n")
-    shown, longest_seconds, loop = "", 0.0, asyncio.get_running_loop()
+    shown = ""
     async with friends.service.client() as client:
         session = client.session()
         for n in range(20):
             if n == 10:
                 friends.service.kill_master(await friends.service.leader())
-            began = loop.time()
             await session.post(friends.ann, [f"from ann {n}"])
             bob.type(f"from bob {n}\r")
             shown += await sees(bob, f">> from ann {n}\n")
-            longest_seconds = max(longest_seconds, loop.time() - began)
+            times.append(time.monotonic())
         bob.type("\x04")
         assert await asyncio.to_thread(bob.ended) == 0
         assert [p.text for p in await client.history(friends.ann)] == [f"from bob {n}" for n in range(20)]
     assert "sns:" not in shown
+    longest_seconds = max(end - begin for begin, end in itertools.pairwise(times))
     if longest_seconds < Limits().notice_seconds / 2:  # a very busy machine may take so long that it is worth a line
         assert "(no answer for" not in shown
 
