@@ -53,7 +53,7 @@ class Client(Reads):
     `ca`: file with the service's CA certificate. It turns TLS on, so `routers` must be TLS ports.
     `token`: token of a registered name, for all calls; needs TLS. For several names, use `user`.
     `on_wait`: called when a call or timeline has waited for `Limits.notice_seconds`, and again (`over`) when no such
-    wait is left. Long waits that overlap share this pair. `on_wait` runs on the event loop, and must not block.
+    wait is left. It is not called for other waits in between. It runs on the event loop, and must not block.
     Without it, the logger "tinysns.client" gets one warning after 5 s.
     `to_master`: opens the channels to masters instead, for example with an operator's certificate.
     Raise ValueError (such as BadAddress or NotConfigured), and OSError (such as ssl.SSLError) if `ca` cannot be used.

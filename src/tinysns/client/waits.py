@@ -1,6 +1,6 @@
 """Notify a user interface when the service keeps its user waiting, and when the wait is over.
 
-A failover is too short to cause a notice. Long waits that overlap share one, however many they are.
+A failover is too short to cause a notice. All waits that are too long at the same time share one.
 Answers arrive one by one after an outage. So after `over`, the remaining waits count from zero.
 A program that takes no notices gets a warning in its log instead.
 """
@@ -45,7 +45,7 @@ class Waits:
 
     @classmethod
     def logged(cls, notice_seconds: float, problem: Callable[[], str]) -> Self:
-        """Return waits that log one warning for each outage. `problem`: returns why no master is available, if so."""
+        """Return waits that log a warning instead of a notice. `problem`: returns why no master is available."""
 
         def warn(wait: Wait) -> None:
             if not wait.over:
