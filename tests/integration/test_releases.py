@@ -1,6 +1,7 @@
 """A cluster goes on with the data that an earlier release left."""
 
 import asyncio
+import json
 import sqlite3
 from collections.abc import Callable
 from contextlib import closing
@@ -96,6 +97,15 @@ async def check_states(service: LocalCluster, details: releases.Details, level: 
         await limit_is_stored(service, details.limit_posts)
 
 
+async def check_client_toml(service: LocalCluster, release: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    text = releases.details(release).client_toml.replace("FOLDER", str(service.folder))
+    file = service.folder / "recorded.toml"
+    file.write_text(text.replace("ROUTERS", json.dumps(service.client_routers)))
+    monkeypatch.setenv("SNS_CONFIG", str(file))
+    async with Client(limits=HOWEVER_SLOW) as client:
+        assert await client.list("u1") == releases.users(release)["u1"].listing
+
+
 async def post_and_delete(service: LocalCluster, client: Client, release: str) -> list[TimelinePost]:
     """Check that posts survive a kill, and can be deleted, at the level of the release. Return the posts."""
     timeline = releases.users(release)["u1"].timeline  # u1 follows u3
@@ -119,7 +129,7 @@ async def post_and_delete(service: LocalCluster, client: Client, release: str) -
 
 @pytest.mark.parametrize("release", releases.RELEASES)
 async def test_data_of_an_earlier_release_is_served_whole(
-    release: str, make_service: Callable[..., LocalCluster]
+    release: str, make_service: Callable[..., LocalCluster], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     readers, details = releases.readers(release), releases.details(release)
     settings = {"master": {"retention_posts": details.limit_posts or LIMITS.get(release, 0)}}
@@ -129,6 +139,8 @@ async def test_data_of_an_earlier_release_is_served_whole(
     await service.ready()
     if release in LIMITS:
         await limit_is_stored(service, LIMITS[release])
+    if details.client_toml:
+        await check_client_toml(service, release, monkeypatch)
     async with service.client() as client:
         await check_answers(service, client, release)
         await check_states(service, details, details.level)

@@ -24,7 +24,12 @@ from tinysns.operators import members
 pytestmark = [pytest.mark.cluster, pytest.mark.git]
 
 LIMIT = 300
-LEVELS = {"0.3.0": levels.REMOVALS, "0.4.0": levels.ONE_LIMIT, "0.5.0": levels.ALL_NUMBERED}
+LEVELS = {
+    "0.3.0": levels.REMOVALS,
+    "0.4.0": levels.ONE_LIMIT,
+    "0.5.0": levels.ALL_NUMBERED,
+    "0.6.0": levels.ALL_NUMBERED,
+}
 
 
 class Hosts:

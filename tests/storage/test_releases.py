@@ -7,6 +7,8 @@ import pytest
 
 from tests.storage import releases
 from tests.storage.logs import digest
+from tinysns.runtime import failed_starts
+from tinysns.storage.layout import database_in_force
 from tinysns.storage.state import StateMachine
 
 
@@ -16,6 +18,9 @@ def test_a_state_of_an_earlier_release_opens_twice(release: str, host: str, tmp_
     releases.unpack(release, tmp_path)
     data = tmp_path / host / "data"
     cluster_id = json.loads((data / "cluster.json").read_text())["cluster_id"]
+    if index := releases.details(release).copying.get(host):
+        note = database_in_force(data / "state").with_name("sns.db-copying")
+        assert int.from_bytes(note.read_bytes()[:8]) == index
     found = []
     for _ in range(2):
         machine = StateMachine.open(data / "state", cluster_id)
@@ -25,3 +30,13 @@ def test_a_state_of_an_earlier_release_opens_twice(release: str, host: str, tmp_
     assert found[0][0] > 0
     if unapplied := releases.details(release).unapplied.get(host):
         assert found[0][0] == unapplied[0], "a cluster with this data must apply the rest of the log"
+
+
+@pytest.mark.parametrize("release", [one for one in releases.RELEASES if releases.details(one).failed_start])
+def test_a_failed_start_of_an_earlier_release_keeps_its_code(release: str, tmp_path: Path) -> None:
+    files = releases.details(release).failed_start
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    assert (
+        failed_starts.reason(tmp_path, "master").problem.code == json.loads(files["master.problem"])["problem"]["code"]
+    )

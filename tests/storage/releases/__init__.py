@@ -13,6 +13,7 @@ Some releases have two clusters. From 0.3.0 on, each has a reader (h4) and delet
     0.5.0           level 5: deletions and posts with keys are numbered writes in its log
     0.5.0-commands  recorded commands with their answers, changed members, and entries that the state of h3 lacks
     0.6.0           the format of 0.5.0, without log files that are kept for reuse
+    0.6.0-copying   as 0.5.0-commands, with an unfinished checkpoint on h1, a client.toml, and a failed start
 
 record.py writes the files of a new release.
 """
@@ -30,7 +31,7 @@ from tinysns.client import Listing, TimelinePost
 
 RELEASES = (
     *("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys"),
-    *("0.5.0", "0.5.0-commands", "0.6.0"),
+    *("0.5.0", "0.5.0-commands", "0.6.0", "0.6.0-copying"),
 )
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
@@ -90,6 +91,9 @@ class Details:
     limit_posts: int | None = None
     commands: tuple[Command, ...] = ()
     unapplied: dict[str, tuple[int, int]] = field(default_factory=dict)  # by host: the end of its state and of its log
+    copying: dict[str, int] = field(default_factory=dict)  # by host: the index of its unfinished checkpoint
+    client_toml: str = ""  # with FOLDER for that of the cluster, and ROUTERS for its routers
+    failed_start: dict[str, str] = field(default_factory=dict)  # the texts of the files, by name
 
 
 def readers(release: str) -> int:
