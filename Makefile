@@ -27,7 +27,8 @@ endif
 .DEFAULT_GOAL := help
 .PHONY: help help-all play web demo demo-three test test-long test-local test-quick sim fuzz mutants setup setup-chaos \
   setup-lab setup-test lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench \
-  bench-loopback bench-crowd bench-scale bench-slow bench-peers setup-peers test-old-hosts animation lint format clean
+  bench-loopback bench-mix bench-crowd bench-scale bench-slow bench-peers setup-peers test-old-hosts animation lint \
+  format clean
 
 ##@ Try it
 
@@ -134,6 +135,9 @@ bench: setup-lab  ## benchmark the lab's cluster and write the results to build/
 
 bench-loopback: setup  ## benchmark a local cluster, without the lab (BENCH="--against COMMIT --quick")
 	$(VENV)/python -m bench cluster --loopback $(BENCH)
+
+bench-mix: setup  ## benchmark a local cluster with a usual mix of calls, up to five times its capacity (BENCH="--quick")
+	$(VENV)/python -m bench mix $(BENCH)
 
 bench-crowd: setup  ## benchmark a local cluster with 10,000 clients and a large graph (BENCH="--quick --only many")
 	$(VENV)/python -m bench crowd $(BENCH)

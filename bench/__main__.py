@@ -8,6 +8,7 @@ from chaos.command import run_cli
 
 _COMMANDS = {
     "cluster": "Measure what a cluster costs, and how long its clients wait.",
+    "mix": "Measure a usual mix of calls, below and above the capacity.",
     "crowd": "Measure a cluster with many clients and a large graph of users.",
     "scale": "Measure how reads grow with readers.",
     "slow": "Measure slow masters, slow lines and lasting faults.",

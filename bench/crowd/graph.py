@@ -1,16 +1,17 @@
-"""Generates a backup with a power-law graph. Writes through the service would take hours, so SQL fills the tables.
+"""Generates a backup with a graph of users. Writes through the service would take hours, so SQL fills the tables.
 
-Follows per user have a Pareto distribution with a mean of about 20, and their targets a Zipf distribution. Each user
-has 10 posts. The clients of the benchmarks come in addition: fans follow only the star, and each of the `followers`
-follows a fixed number of users.
+The follows of a user have a long tail, and their targets a Zipf distribution (`Shape`). Each user has 10 posts. The
+clients of the benchmarks come in addition: fans follow only the star, and each of the `followers` follows a fixed
+number of users.
 """
 
 import hashlib
 import random
 import sqlite3
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
@@ -23,8 +24,7 @@ _FOLLOWERS = {20: 100, 2000: 5}  # by their number of follows
 _POSTS_PER_USER = 10
 _POSTS_PER_ENTRY = 64
 _FIRST_ENTRY = 3  # of posts; logins are in entry 1, and follows in entry 2
-_PARETO, _MIN_FOLLOWS, _MAX_FOLLOWS = 1.8, 9.4, 5000
-_ZIPF = 0.9
+_MAX_FOLLOWS = 5000
 _PRIME = 2_147_483_647  # multiplying by it permutes the users
 _TEXT = ("lorem ipsum dolor sit amet " * 6)[:140]
 _WRITE_EMPTY = (
@@ -35,7 +35,7 @@ _FOLLOWS = f"""
 INSERT OR IGNORE INTO follows(user, target, since, until)
 SELECT name, target, 2 << 16, 1 << 62 FROM (
   SELECT name, printf('user%07d', (CAST(
-    pow((pow(:users + 1, 1 - {_ZIPF}) - 1) * (k + chance) / degree + 1, 1 / (1 - {_ZIPF})) AS INTEGER
+    pow((pow(:users + 1, 1 - :zipf) - 1) * (k + chance) / degree + 1, 1 / (1 - :zipf)) AS INTEGER
   ) - 1) * {_PRIME} % :users) AS target
   FROM people CROSS JOIN numbers WHERE k < degree
 ) WHERE name != target
@@ -52,6 +52,20 @@ FROM (
 _Follow: TypeAlias = tuple[str, str]
 
 
+@dataclass(frozen=True, slots=True)
+class Shape:
+    name: str
+    draw_follows: Callable[[random.Random], float]
+    zipf: float  # the exponent; with a higher one, the first authors have more followers
+
+
+POWER_LAW = Shape("power-law", lambda rng: 9.4 * rng.paretovariate(1.8), 0.9)
+"""About 20 follows on average. Half of all users follow the first author."""
+LIKE_TWITTER = Shape("like-twitter", lambda rng: rng.lognormvariate(2.5, 1.135), 0.5)
+"""As in SNAP's ego-Twitter (McAuley and Leskovec, 2012): 23 follows on average, 84 for a user who is drawn by follows,
+and about 3,000 followers at most."""
+
+
 def user(number: int) -> str:
     return f"user{number:07d}"
 
@@ -65,7 +79,7 @@ def followers(follows: int) -> list[str]:
     return [f"follows{follows}.{n}" for n in range(_FOLLOWERS[follows])]
 
 
-def cached(checkout: Checkout, folder: Path, users: int, sizes: Sizes) -> Path:
+def cached(checkout: Checkout, folder: Path, users: int, sizes: Sizes, shape: Shape = POWER_LAW) -> Path:
     """Return a backup with this many users, in the schema of the checkout. Generate it if `folder` lacks it."""
     folder.mkdir(parents=True, exist_ok=True)
     new = folder / "unfinished.db"
@@ -75,17 +89,17 @@ def cached(checkout: Checkout, folder: Path, users: int, sizes: Sizes) -> Path:
         raise CannotRun(f"cannot create {new}: {done.stderr.strip()[-300:]}")
     fans = max(sizes.crowd, sizes.many_clients, sizes.course_clients)
     recipe = hashlib.sha256(new.read_bytes() + Path(__file__).read_bytes()).hexdigest()[:8]
-    path = folder / f"{users}-users-{fans}-fans-seed-{sizes.seed}-{recipe}.db"
+    path = folder / f"{shape.name}-{users}-users-{fans}-fans-seed-{sizes.seed}-{recipe}.db"
     if path.exists():
         new.unlink()
     else:
         with closing(sqlite3.connect(new, isolation_level=None)) as database:
-            _fill(database, users, fans, random.Random(sizes.seed))
+            _fill(database, users, fans, shape, random.Random(sizes.seed))
         new.rename(path)
     return path
 
 
-def _fill(database: sqlite3.Connection, users: int, fans: int, rng: random.Random) -> None:
+def _fill(database: sqlite3.Connection, users: int, fans: int, shape: Shape, rng: random.Random) -> None:
     database.executescript("""
         PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -500000; PRAGMA threads = 2;
         CREATE TEMP TABLE people(id INTEGER PRIMARY KEY, name TEXT, degree INTEGER, chance REAL);
@@ -95,14 +109,14 @@ def _fill(database: sqlite3.Connection, users: int, fans: int, rng: random.Rando
     for name, _ in indexes:  # it is faster to sort once
         database.execute(f"DROP INDEX {name}")
     database.executemany("INSERT INTO numbers VALUES (?)", ((k,) for k in range(_MAX_FOLLOWS)))
-    people = ((n, user(n), round(_MIN_FOLLOWS * rng.paretovariate(_PARETO)), rng.random()) for n in range(users))
+    people = ((n, user(n), round(shape.draw_follows(rng)), rng.random()) for n in range(users))
     database.executemany(f"INSERT INTO people VALUES (?, ?, min(?, {_MAX_FOLLOWS}), ?)", people)
     fixed = list(_fixed_follows(users, fans, rng))
     database.executemany("INSERT INTO follows(user, target, since, until) VALUES (?, ?, 2 << 16, 1 << 62)", fixed)
     clients = sorted({STAR, *(name for name, _ in fixed)})
     database.executemany("INSERT INTO users(name, since) VALUES (?, 1 << 16)", ((name,) for name in clients))
     database.execute("INSERT INTO users(name, since) SELECT name, 1 << 16 FROM people")
-    database.execute(_FOLLOWS, {"users": users})
+    database.execute(_FOLLOWS, {"users": users, "zipf": shape.zipf})
     database.execute(_POSTS, {"users": users, "text": _TEXT})
     for _, sql in indexes:
         database.execute(sql)
