@@ -22,6 +22,7 @@ from tinysns.storage.state import StateMachine
 READS_ALL = {  # function: why it may
     "schema.write_empty": "the tables are empty",
     "schema.complete_schema": "it converts the state of an earlier release, once",
+    "database._index_post_keys": "it converts the state of an earlier release, once",
     "schema.check_whole": "it checks a received snapshot, or a state after a failed read",
     "backups.make": "a backup copies everything",
     "backups.check": "it checks and counts a whole backup",
@@ -43,6 +44,7 @@ def _use_everything(folder: Path) -> None:
         path = machine.database()
     with closing(sqlite3.connect(path)) as database:  # as in an earlier release
         database.executescript("DROP TRIGGER count_users; ALTER TABLE sessions DROP owner; PRAGMA user_version = 2")
+        database.execute("DROP INDEX post_keys")
     with closing(StateMachine.open(folder / "state", CLUSTER)) as machine, closing(Lookups(machine)) as lookups:
         position = _write(machine)
         _read(lookups, position)
@@ -131,6 +133,16 @@ def test_no_statement_reads_a_whole_table_without_a_reason(statements: list[Stat
 def test_each_exception_is_needed(statements: list[Statement]) -> None:
     used = {key for one in statements for step in one.growing_steps for key in _exceptions(one, step)}
     assert used == {*READS_ALL, *READS_A_RANGE}
+
+
+def test_no_search_for_a_follow_reads_texts(statements: list[Statement], database: sqlite3.Connection) -> None:
+    """A search in the table reads the long texts that it passes, whoever has written them."""
+    parameters = dict.fromkeys(("user", "low", "high", "limit"), 1)
+    for sql in {one.sql for one in statements if "author = target" in one.sql}:
+        steps = [row[3] for row in database.execute(f"EXPLAIN QUERY PLAN {sql}", parameters if ":user" in sql else [1])]
+        searches = [step for step in steps if " posts " in step and "position=?" not in step]
+        assert searches
+        assert all("COVERING INDEX post_keys" in step for step in searches), sql
 
 
 def test_counting_all_users_reads_no_names(log: Log, lookups: Lookups) -> None:

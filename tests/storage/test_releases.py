@@ -1,7 +1,10 @@
 """A state that an earlier release wrote opens, and stays the same however often it is opened."""
 
 import json
+import shutil
+from contextlib import closing
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -9,6 +12,8 @@ from tests.storage import releases
 from tests.storage.logs import digest
 from tinysns.runtime import failed_starts
 from tinysns.storage.layout import database_in_force
+from tinysns.storage.lookups import Lookups
+from tinysns.storage.schema import lacks_post_keys
 from tinysns.storage.state import StateMachine
 
 
@@ -30,6 +35,22 @@ def test_a_state_of_an_earlier_release_opens_twice(release: str, host: str, tmp_
     assert found[0][0] > 0
     if unapplied := releases.details(release).unapplied.get(host):
         assert found[0][0] == unapplied[0], "a cluster with this data must apply the rest of the log"
+
+
+def test_a_state_gets_its_index_of_posts_only_if_the_disk_has_room(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    releases.unpack("0.6.0", tmp_path)
+    data, timeline = tmp_path / "h1/data", releases.users("0.6.0")["u1"].timeline
+    cluster_id = json.loads((data / "cluster.json").read_text())["cluster_id"]
+    for free_bytes, has_room in ((1 << 20, False), (1 << 30, True)):
+        caplog.clear()
+        monkeypatch.setattr(shutil, "disk_usage", Mock(return_value=Mock(free=free_bytes)))
+        with closing(StateMachine.open(data / "state", cluster_id)) as machine, closing(Lookups(machine)) as lookups:
+            assert lookups.newest("u1", 1).posts[0].position == timeline[-1].position
+            with lookups.view() as view:
+                assert lacks_post_keys(view.database) != has_room
+        assert ("MiB on its disk" in caplog.text) != has_room
 
 
 @pytest.mark.parametrize("release", [one for one in releases.RELEASES if releases.details(one).failed_start])

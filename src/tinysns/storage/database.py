@@ -1,6 +1,8 @@
 """One open database file of the state: its connections, and the SQL with which the ledger reads and writes."""
 
 import contextlib
+import logging
+import shutil
 import sqlite3
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -16,23 +18,29 @@ from tinysns.storage.retention import Retention, Sweeper
 from tinysns.storage.schema import (
     FOREVER,
     StateLocked,
+    add_post_keys,
     check_belongs,
     complete_schema,
     connect,
+    lacks_post_keys,
     read_applied_index,
     read_meta,
     read_retention,
+    room_for_post_keys,
     signed,
     unsigned,
     write_level,
 )
 from tinysns.storage.sessions import SessionRecord
 
+log = logging.getLogger(__name__)
+
 # How long the reset of the write-ahead log may wait for queries. Writes wait as well, so this is short; the next
 # checkpoint tries again.
 _TRUNCATE_WAIT_SECONDS = 0.02
 # How long a write waits for the lock of another process before it raises StateLocked.
 _LOCKED_WAIT_MS = 20
+_SPARE_BYTES = 128 * 1024 * 1024  # stay free while an index is added: for the log, which can grow meanwhile
 
 # Each transaction lets the sweeper look at _SWEPT_ROWS rows, and at _SWEPT_ROWS_PER_POST more for each post that it
 # writes. The table holds up to twice the limit, so a round ends long before the next mark.
@@ -64,6 +72,7 @@ class Database:
             with translate_locks(path):
                 check_belongs(self.writer, cluster_id)
                 complete_schema(self.writer)
+                _index_post_keys(self.writer, path)
                 self.writer.execute("PRAGMA journal_mode = WAL")
             self.writer.execute("PRAGMA synchronous = NORMAL")
             self.writer.execute("PRAGMA wal_autocheckpoint = 0")
@@ -174,6 +183,19 @@ class Database:
         """Return the size of the free pages. SQLite fills them before the file grows."""
         query = "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size"
         return int(self.checkpointer.execute(query).fetchall()[0][0])
+
+
+def _index_post_keys(database: sqlite3.Connection, path: Path) -> None:
+    """Add the index to a state of an earlier release. A nearly full disk must not keep the master from starting."""
+    if not lacks_post_keys(database):
+        return
+    needed_bytes = room_for_post_keys(database) + _SPARE_BYTES
+    if needed_bytes > shutil.disk_usage(path).free:
+        advice = f"free {needed_bytes >> 20} MiB on its disk, and restart this master"
+        log.warning("%s has no room for an index of the posts, so pages cost more; %s", path, advice)
+        return
+    log.info("adding an index of the posts to %s; this takes some seconds for each million", path)
+    add_post_keys(database)
 
 
 def remove_write_ahead_log(path: Path, free_bytes: int) -> None:

@@ -4,8 +4,8 @@ A user sees a post if they followed its author at its position (schema.py, table
 left out.
 
 A page of names or of one author's posts is one range of an index. A page of a timeline also needs one look-up for each
-follow that overlaps it. Follows that have ended stay in the database, but cost nothing on other pages. No page costs
-more because there are more posts, users or followers.
+follow that overlaps it. Follows that have ended stay in the database, but cost nothing on other pages. Look-ups read
+the index `post_keys`, so the texts of other posts cost nothing. More posts, users or followers only make trees deeper.
 
 To share those look-ups between many pages, read the *keys* of their posts at once, and then the texts page by page.
 """

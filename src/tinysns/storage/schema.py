@@ -43,6 +43,11 @@ CREATE INDEX IF NOT EXISTS deleted_by_author ON deletions(author, entry, positio
 # Timelines need the follows that end after a cursor, and must not read the others. Earlier releases can also open a
 # state with this index, so it needs no new schema version.
 _FOLLOWED = "CREATE INDEX IF NOT EXISTS followed ON follows(user, until)"
+# A page searches the posts once for each follow. In the table, each step of a search reads a row with its text.
+# Queries also work without this index, and earlier releases keep it up to date. So it needs no new schema version.
+_POST_KEYS = "CREATE INDEX post_keys ON posts(author, position)"
+_POST_KEYS_BYTES = "SELECT coalesce(sum(length(author) + 14), 0) FROM posts"
+_INDEX_COPIES = 3  # while an index is created: in the sorter's file, in the write-ahead log, and in the database
 # A trigger, so that the count stays right while release 0.2.0 uses the file.
 _COUNT_USERS = "CREATE TRIGGER count_users AFTER INSERT ON users BEGIN UPDATE meta SET user_count = user_count + 1; END"
 _TABLES = f"""
@@ -92,6 +97,7 @@ CREATE TABLE posts(
   text TEXT NOT NULL,
   PRIMARY KEY (author, position)
 ) WITHOUT ROWID;
+{_POST_KEYS};
 
 -- session: the 64 bits as a signed number. last: the number of its last executed write, made by log entry used_index.
 -- answers: of the last writes, oldest first, 8 bytes each, little-endian: position << 4 | outcome.
@@ -223,6 +229,19 @@ def complete_schema(database: sqlite3.Connection) -> None:
         database.executescript(f"BEGIN IMMEDIATE; {count}; {_COUNT_USERS}; COMMIT")
     if _number(database, "PRAGMA user_version") < SCHEMA_VERSION:
         database.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
+
+
+def lacks_post_keys(database: sqlite3.Connection) -> bool:
+    return not _number(database, "SELECT count(*) FROM sqlite_master WHERE name = 'post_keys'")
+
+
+def room_for_post_keys(database: sqlite3.Connection) -> int:
+    """Return the free bytes that `add_post_keys` needs. This reads all posts."""
+    return _INDEX_COPIES * _number(database, _POST_KEYS_BYTES)
+
+
+def add_post_keys(database: sqlite3.Connection) -> None:
+    database.execute(_POST_KEYS)
 
 
 def write_level(database: sqlite3.Connection, level: int) -> None:
