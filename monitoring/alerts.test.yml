@@ -34,6 +34,19 @@ tests:
           - exp_labels: {severity: warning, instance: h2}
             exp_annotations: {summary: The master of h2 does not serve}
 
+  - name: One master is overloaded for half a minute, and later two are for longer
+    interval: 5s
+    input_series:
+      - {series: 'tinysns_master_overloaded{instance="h1"}', values: '1x6 0x11 1x20'}
+      - {series: 'tinysns_master_overloaded{instance="h2"}', values: '0x18 1x20'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: TinySNSOverloaded, exp_alerts: []}
+      - eval_time: 3m
+        alertname: TinySNSOverloaded
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: Clients want more reads than 2 of the masters can answer}
+
   - name: Of five voters and two readers, a reader fails, then a voter, and then another voter
     interval: 1m
     input_series:

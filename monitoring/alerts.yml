@@ -41,6 +41,13 @@ groups:
         annotations:
           summary: The cluster refuses posts, because its disks are nearly full
 
+      - alert: TinySNSOverloaded
+        expr: sum(tinysns_master_overloaded) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Clients want more reads than {{ $value }} of the masters can answer
+
       - alert: TinySNSProcessDown
         expr: up{job="tinysns"} == 0
         for: 1m

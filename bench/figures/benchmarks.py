@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from bench.crowd.rows import label_of, result_of
 from bench.figures.pages import FIGURES, Block
 from bench.figures.results import Result
+from bench.mix import table as mix_table
 from bench.peers import table as peers_table
 from bench.results import Results, number
 from bench.scale import table as scale_table
@@ -15,6 +16,7 @@ from bench.tables import paragraphs, table
 _CROWD_ROWS = ("no_fault", "kill", "stop", "standby", "no_router", "course", "many", "idle", "catch_up", "written")
 _MILLION_ROWS = ("large_memory", "large_calls", "large_backup", "large_rebuild")
 _CHART = "scaling.svg"
+_MIX_CHART = "mix.svg"
 
 
 def peers(result: Result) -> Iterator[Block]:
@@ -30,6 +32,21 @@ def lab(result: Result) -> Iterator[Block]:
         f" (medians of {usual.runs})."
     )
     yield Block(FIGURES, "lab", paragraphs(result.stamp.heading, text))
+
+
+def mix(result: Result) -> Iterator[Block]:
+    found = result.results.measures
+    chart = f"![Answers per second, by the calls that are offered]({_MIX_CHART})"
+    yield Block(FIGURES, "mix", paragraphs(result.stamp.heading, mix_table.markdown(found), chart))
+    few_ms, many_ms = found["newest_20"].p50, found["newest_2000"].p50
+    share = (many_ms - few_ms) / (2000 - 20) * 100 / few_ms
+    text = (
+        "A page needs one look-up for each follow. In the cluster of [the mix](#a-usual-mix-of-calls), it takes"
+        f" {number(few_ms)} ms with 20 follows, and {number(many_ms)} ms with 2,000.\n"
+        f"So count {1 + share:.1f} pages for 120 follows, and {share:.1f} more for each further 100."
+    )
+    yield Block(FIGURES, "follows", text)
+    shutil.copyfile(result.file.with_suffix(".svg"), FIGURES.with_name(_MIX_CHART))
 
 
 def crowd(*results: Result) -> Iterator[Block]:

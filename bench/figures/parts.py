@@ -6,6 +6,7 @@ part, so that the docs have one value for it. Only `peers` repeats some, because
     hour         downtime after kills, and lost posts
     peers        Tiny SNS beside etcd and NATS; the time until a post is acknowledged or delivered
     faults       downtime after all other faults
+    mix          answers and waits up to five times the capacity; the cost of a page by its follows
     crowd        waits and costs of thousands of clients
     scale        CPU time of a delivery, a page and a post
     million      memory of a master, a backup and a rebuild. It needs 35 GB of disk space
@@ -54,6 +55,13 @@ def _only(*names: str) -> str:
 # In the order of a run: first those that need a machine without a lab, and last those that leave most data in the lab.
 PARTS = {
     "peers": Part(target="make bench-peers", result=_BENCH / "peers.json", blocks=benchmarks.peers),
+    "mix": Part(
+        target="make bench-mix",
+        options='BENCH="--rounds 3"',
+        result=_BENCH / "mix.json",
+        more_files=(_BENCH / "mix.svg",),
+        blocks=benchmarks.mix,
+    ),
     "crowd": Part(
         target="make bench-crowd",
         options=_only("kill", "stop", "standby", "no_router", "many", "course", "footprint"),

@@ -46,6 +46,7 @@ def run(checkout: Checkout, folder: Path, graph: Path, plan: Plan) -> Iterator[M
     with ExitStack() as stack:
         with _on_core(first_core):
             stack.enter_context(cluster.running())
+        _read_into_memory(cluster)
         page_ms = costs.of_cluster(cluster, plan.users, seconds / 10, ("newest_20", "newest_2000"))
         yield from (single(name, ms, "ms") for name, ms in page_ms.items())
         with checkout.library(), Helper("the users", create) as users:
@@ -55,9 +56,19 @@ def run(checkout: Checkout, folder: Path, graph: Path, plan: Plan) -> Iterator[M
             yield single("capacity", capacity, "calls/s")
             loads = [(share * capacity, seconds) for share in LOADS.values()]
             phases = users.call(Users.offer, loads, [*cluster.master_pids().values()])
+    yield from of_phases(phases, capacity)
+
+
+def of_phases(phases: Sequence[Phase], capacity: float) -> Iterator[Measure]:
     for name, phase in zip(LOADS, phases, strict=True):
         yield from _of_phase(name, phase, capacity)
-    yield single("recovery", recovery_seconds(phases[0], phases[-1]), "s")
+    yield single("recovery", _recovery_seconds(phases[0], phases[-1]), "s")
+
+
+def _read_into_memory(cluster: CrowdCluster) -> None:
+    """Read each database once. Otherwise, the figures would depend on the disk, and on how the files were copied."""
+    for database in cluster.local.folder.glob("*/data/state/*/sns.db"):
+        database.read_bytes()
 
 
 @contextmanager
@@ -88,7 +99,7 @@ def _waits_ms(calls: Sequence[Call], kinds: Collection[Kind]) -> list[float]:
     return [1000 * (call.ended - call.began) for call in calls if call.kind in kinds and not call.has_failed]
 
 
-def recovery_seconds(usual: Phase, after: Phase) -> float:
+def _recovery_seconds(usual: Phase, after: Phase) -> float:
     """Return the time until new pages have their usual wait again. Return the length of the phase if they never do."""
     limit_ms = _USUAL_FACTOR * median(_waits_ms(usual.calls, _PAGES))
     steps: list[list[float]] = [[] for _ in range(math.ceil((after.ended - after.began) / _STEP_SECONDS))]

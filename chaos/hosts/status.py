@@ -1,7 +1,7 @@
 """Asks the processes of the cluster for their status.
 
 tinysns/operators/health.py alone defines a healthy cluster, so that chaos runs, benchmarks, playbooks and `sns status`
-agree. Like the playbooks, a chaos run also accepts masters that have stepped aside.
+agree. Like the playbooks, a chaos run also accepts masters that have stepped aside, or are overloaded.
 """
 
 import asyncio
@@ -14,6 +14,7 @@ import grpc
 from chaos.hosts.inventory import Inventory
 from chaos.records.kinds import ProcessIdentity, Target
 from chaos.waiting import NotYet, complete
+from tinysns.domain.problems import Code
 from tinysns.operators.health import findings_of
 from tinysns.operators.status import (
     ClusterStatus,
@@ -54,7 +55,8 @@ class ClusterView(ClusterStatus):
 
     def obstacles(self) -> str:
         """Return "", or the problems that keep a chaos run from continuing."""
-        return "; ".join(f.sentence for f in findings_of(self) if not (f.spares_quorum and f.host in self.aside))
+        found = (f for f in findings_of(self) if f.problem.code != Code.OVERLOADED)
+        return "; ".join(f.sentence for f in found if not (f.spares_quorum and f.host in self.aside))
 
     def ready(self) -> "ClusterView":
         """Return this status. Raises NotYet if it has obstacles."""

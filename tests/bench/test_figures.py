@@ -17,6 +17,8 @@ from bench.figures.pages import CHAOS, FIGURES, README, read_block
 from bench.figures.parts import PARTS
 from bench.figures.results import stamp_now
 from bench.figures.runs import MIN_FAULT_SECONDS
+from bench.mix.measures import of_phases
+from bench.mix.users import Call, Kind, Phase
 from bench.peers.table import Plan
 from bench.results import Measure, Results, entries, single
 from chaos.faults import FAULTS
@@ -99,6 +101,23 @@ def test_the_sizing_example_uses_the_costs_without_a_quota(checkout: Path) -> No
     (checkout / "scale.svg").touch()
     assert run("--scale", ".").exception is None
     assert "Deliveries take 0.2 cores, and pages 0.75." in read_block(FIGURES, "scale")
+
+
+def test_the_mix_counts_late_answers_and_finds_the_end_of_long_waits(checkout: Path) -> None:
+    def phase(began: float, slow_seconds: float) -> Phase:
+        starts = [began + n / 10 for n in range(90)]
+        calls = [Call(Kind.AUTHOR_PAGE, at, at + (0.5 if at < began + slow_seconds else 0.01), False) for at in starts]
+        return Phase(began, began + 9, 180, 0.18, [*calls, Call(Kind.POST, began, began + 8, True)])
+
+    phases = [phase(0, 0), phase(9, 0), phase(18, 0), phase(27, 2)]
+    costs = [single("capacity", 20, ""), single("newest_20", 2, "ms"), single("newest_2000", 21.8, "ms")]
+    Results(entries([*costs, *of_phases(phases, 20)])).write(checkout / "mix.json")
+    (checkout / "mix.svg").touch()
+    assert run("--mix", ".").exception is None
+    assert "| twice | 20 | 10 | 10 (10; 10) | none | none | 2 |" in read_block(FIGURES, "mix")
+    assert "Up to 1 writes or timelines failed" in read_block(FIGURES, "mix")
+    assert "usual wait 2 s after" in read_block(FIGURES, "mix")
+    assert "0.5 more for each further 100" in read_block(FIGURES, "follows")
 
 
 def test_the_crowd_has_a_row_without_a_fault_and_the_cpu_time_of_its_clients(checkout: Path) -> None:

@@ -12,6 +12,7 @@ from tests.client.double import Cluster
 from tests.waiting import until
 from tinysns.cli.probing import probe
 from tinysns.client import Client, Limits
+from tinysns.client._links.timeout import Timeout
 
 pytestmark = pytest.mark.seconds
 
@@ -42,7 +43,10 @@ async def test_a_pause_is_reported_and_no_data_changes(tmp_path: Path) -> None:
         assert (await client.list("ada")).users == ("ada",)
 
 
-async def test_an_outage_longer_than_the_deadline_of_a_write_is_one_pause(tmp_path: Path) -> None:
+async def test_an_outage_longer_than_the_deadline_of_a_write_is_one_pause(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Timeout, "calls_on_line", 1000)  # as on a long line, where a whole window can be in flight
     file = tmp_path / "seen.json"
 
     def seen(name: str) -> Any:

@@ -95,6 +95,7 @@ EXPECTED = {
         "the master name is not a member; sentence; the master name refuses posts: sentence; "
         "the master name cannot report to a router: sentence; "
         "the slave name reports that its master is state: sentence",
+        "the masters are overloaded: clients want more reads than name can answer",
     ],
     "routers": [ROUTER, {**ROUTER, "address": "routers"}],
     "masters": [
@@ -139,6 +140,7 @@ EXPECTED = {
             "cause": CAUSE,
             "router_causes": [CAUSE],
             "link_cause": CAUSE,
+            "load_cause": CAUSE,
             "trouble": "problem",
             "fsync": True,
         }
@@ -186,5 +188,5 @@ def test_json_fields_keep_their_names_and_places(sns: Sns, monkeypatch: pytest.M
     steps = json.loads(result.stdout)["next_steps"]
     assert len(steps) == len(EXPECTED["problems"])
     roles = {"next_steps": steps, "voters_healthy": False, "spare_voters": -1, "readers": ["name"]}
-    codes = {"problem_codes": ["voters_unknown", "members_differ"]}
+    codes = {"problem_codes": ["voters_unknown", "members_differ", "overloaded"]}
     assert result.stdout == json.dumps(EXPECTED | roles | codes) + "\n"

@@ -252,6 +252,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             self.turned_away += 1
             raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", "open this one on another")
         self.timelines += 1
+        await self.cluster.take_read(request.open_within_ms / 1000 or None)
         await self._may_serve()
         if request.user not in self.model.users:
             raise CallFailed(grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
@@ -299,6 +300,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
 
     async def List(self, request: sns_pb2.ListRequest, context: Context) -> sns_pb2.ListReply:
         self.lists += 1
+        await self.cluster.take_read(context.time_remaining())
         await self._may_serve(context)
         if request.user not in self.model.users:
             await abort(context, grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
@@ -458,6 +460,10 @@ class Cluster:
         self.leader = self.masters[0]
         self.dead: list[str] = []  # addresses, by the word of the routers
         self.clients = 0  # that the routers report
+        self.takes_reads = asyncio.Event()  # cleared: lists and timelines wait, but health checks do not
+        self.takes_reads.set()
+        self.reads_to_refuse = 0  # as overloaded
+        self.read_deadlines: list[float | None] = []  # of all lists and timelines, in seconds
         self.spread: list[Master] = []  # without it, routes are those of release 0.3.0
         self.primary: Master | None = None  # under the policy `balanced`; None: `available`
 
@@ -532,6 +538,13 @@ class Cluster:
             log_index=self.model.index, clients=self.clients, readers=[m.address for m in self.readers],
             spread=[m.address for m in self.spread],
         )  # fmt: skip
+
+    async def take_read(self, deadline_seconds: float | None) -> None:
+        self.read_deadlines.append(deadline_seconds)
+        if self.reads_to_refuse:
+            self.reads_to_refuse -= 1
+            raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", "too much waits", FULL_SECONDS)
+        await self.takes_reads.wait()
 
     def fault(self) -> str:
         """What goes wrong with the command at hand; empty: nothing."""

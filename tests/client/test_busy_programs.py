@@ -97,7 +97,7 @@ async def test_a_health_check_of_a_busy_program_fails_only_if_the_server_is_sile
 @each_load
 @pytest.mark.parametrize("is_silent", [True, False])
 async def test_a_write_of_a_busy_program_is_late_only_if_the_master_is_silent(tasks: Tasks, is_silent: bool) -> None:
-    link = Mock(timeout_seconds=lambda: TIMEOUT_SECONDS)
+    link = Mock(timeout_seconds=lambda: TIMEOUT_SECONDS, calls_on_line=lambda: 0)
     writer = Mock(token="", is_one_of_many=False, can_wait=False)
     writer.next_command.side_effect = [sns_pb2.Command(number=1), None]
     WriteStream(channel(Call(2 * MAX_TURNS if is_silent else ANSWER_TURNS)), tasks, "", link).wake(writer)

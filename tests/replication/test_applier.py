@@ -1,5 +1,6 @@
 """Batches share a transaction, on the event loop and in the thread, and each is committed without further ones."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import closing
 from pathlib import Path
@@ -75,3 +76,34 @@ async def test_an_open_transaction_does_not_keep_a_long_write_ahead_log(
     state.apply([], 1)
     assert state.checkpoint() == 1
     assert state._opened.wal_bytes() == 0
+
+
+@pytest.mark.parametrize("is_ours", [True, False], ids=["a long query", "a backup"])
+async def test_long_queries_make_way_once_for_the_reset_of_a_long_write_ahead_log(
+    member: Member, monkeypatch: pytest.MonkeyPatch, is_ours: bool
+) -> None:
+    monkeypatch.setattr(state_module, "WAL_LIMIT_BYTES", 0)
+    monkeypatch.setattr(applier, "_MAKE_WAY_EVERY_BYTES", 0)
+    monkeypatch.setattr(applier, "measure", lambda *_: SimpleNamespace(is_tight=False))
+    consensus = SimpleNamespace(compact_every_entries=1000, keep_entries=0)
+    node = SimpleNamespace(status=lambda: SimpleNamespace(first=0, log_bytes=0))
+    settings = SimpleNamespace(members=["h1"], me="h1", consensus=consensus)
+    compactor = applier.Compactor(settings, node, member.state, member.applier)
+
+    async def write_and_checkpoint() -> None:
+        await member.apply(100)
+        await compactor.run_once()
+
+    with closing(connect(member.state.database(), read_only=True)) as query:
+        query.execute("BEGIN")
+        read_applied_index(query)
+        await write_and_checkpoint()
+        making_way = asyncio.create_task(compactor.make_way())
+        await asyncio.sleep(0)
+        assert not making_way.done()
+        if is_ours:
+            query.execute("COMMIT")
+        await write_and_checkpoint()
+        await making_way
+        assert bool(member.state.kept_log_bytes) != is_ours
+        await asyncio.wait_for(compactor.make_way(), 60)

@@ -115,6 +115,9 @@ class LocalSubmitter:
             self._barriers.append((self._log.last_index, barrier))
             await barrier
 
+    async def make_way_for_checkpoint(self) -> None:
+        return
+
     @property
     def is_state_free(self) -> bool:
         return not self.applying.locked()

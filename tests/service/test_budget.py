@@ -44,7 +44,7 @@ def measured() -> Iterator[Callable[[], int]]:
 
 async def until_read(world: World, queries: int) -> None:
     lanes = world.timelines.queue.lanes.values()
-    await until(lambda: len(world.reads.asked) >= queries and not any(lane._admitted for lane in lanes))
+    await until(lambda: len(world.reads.asked) >= queries and not any(len(lane._limiter) for lane in lanes))
 
 
 @pytest.mark.parametrize("kind", TEXTS)

@@ -17,6 +17,7 @@ from tinysns.client import Client, Limits
 from tinysns.domain import pace
 from tinysns.rpc.failures import info, retry_seconds
 from tinysns.runtime.waker import WAKES_PER_TURN, Waker
+from tinysns.service.reads import load
 from tinysns.service.reads.query_runner import Lane
 from tinysns.service.timelines import read_queue
 from tinysns.service.timelines.opening import read_opening
@@ -83,8 +84,8 @@ async def test_a_full_queue_gives_each_further_client_its_own_time_to_return(
     openings.running.clear()
     queue = master.services.timelines.queue.lanes[Lane.SHORT]
     queue._query_seconds = 16.0  # two seconds apart
-    admitted = [NativeTimeline(master, "follower") for _ in range(read_queue.MAX_RUNNING + 2)]
-    await until(lambda: queue._admitted == len(admitted))
+    admitted = [NativeTimeline(master, "follower") for _ in range(load.MAX_RUNNING + 2)]
+    await until(lambda: len(queue._limiter) == len(admitted))
     return_at = []
     for _ in range(3):
         with pytest.raises(grpc.aio.AioRpcError) as refused:
@@ -104,7 +105,7 @@ async def test_a_master_does_no_work_for_clients_that_left_while_they_waited(mas
     openings = Openings(master)
     openings.running.clear()
     timelines = [NativeTimeline(master, "follower") for _ in range(50)]
-    await until(lambda: master.services.timelines.queue.lanes[Lane.SHORT]._admitted == 50)
+    await until(lambda: len(master.services.timelines.queue.lanes[Lane.SHORT]._limiter) == 50)
     waiting = master.counters.open_streams
     for timeline in reversed(timelines):
         timeline.call.cancel()

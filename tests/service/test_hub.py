@@ -55,6 +55,9 @@ class NoWait:
     async def read_barrier(self) -> None:
         return
 
+    async def make_way_for_checkpoint(self) -> None:
+        return
+
 
 class GatedReads(Queries):
     """Queries whose results a test can hold back. They read SQLite at once, and return only while `gate` is set."""

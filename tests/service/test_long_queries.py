@@ -12,7 +12,7 @@ from tests.service.test_hub import World
 from tests.storage.test_pages import apply
 from tests.waiting import until
 from tinysns.domain.writes import Follow, Login, Post
-from tinysns.service.reads import query_runner
+from tinysns.service.reads import load, query_runner
 from tinysns.service.reads.query_runner import Lane
 from tinysns.service.timelines import read_queue
 from tinysns.service.timelines.feed import Feed
@@ -21,7 +21,7 @@ from tinysns.service.timelines.opening import FIRST_PAGE_POSTS, read_opening, re
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 AUTHORS = [f"author{number}" for number in range(300)]
-TIMELINES = 2 * read_queue.MAX_RUNNING
+TIMELINES = 2 * load.MAX_RUNNING
 
 
 @pytest.fixture
@@ -29,7 +29,7 @@ async def world(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
     """The queries of "ann" are long, and those of "bob" are short."""
     monkeypatch.setattr(query_runner, "MAX_SHORT_STEPS", 5000)
     world = World(tmp_path / "state")
-    monkeypatch.setattr(world.reads._runner, "_is_state_free", lambda: False)
+    monkeypatch.setattr(world.reads._submitter, "is_state_free", False)
     apply(world.state, map(Login, ("ann", "bob", *AUTHORS)))
     apply(world.state, [Follow("bob", AUTHORS[0]), *(Follow("ann", author) for author in AUTHORS)])
     apply(world.state, [Post(author, (author,)) for author in AUTHORS])
@@ -73,7 +73,7 @@ async def test_a_usual_timeline_opens_while_long_queries_wait(world: World, quer
             feeds[number % streams].open(number, TimelineRequest(user="ann"), b"")
         for feed in feeds:
             stack.callback(asyncio.create_task(read(feed)).cancel)
-        await until(lambda: world.timelines.queue.lanes[Lane.LONG]._admitted == streams)
+        await until(lambda: len(world.timelines.queue.lanes[Lane.LONG]._limiter) == streams)
         feeds[0].open(TIMELINES, TimelineRequest(user="bob"), b"")
         await asyncio.wait_for(bob_has_read.wait(), 60)
         assert max(counts) <= FIRST_PAGE_POSTS
@@ -85,12 +85,10 @@ async def test_a_full_long_lane_refuses_only_long_openings(world: World, monkeyp
     monkeypatch.setattr(read_queue, "MAX_WAITING", 0)
     hold_long(world, read_opening)
     with ExitStack() as stack:
-        *admitted, last = (
-            stack.enter_context(world.timelines.feed(None)) for _ in range(read_queue.MAX_LONG_RUNNING + 1)
-        )
+        *admitted, last = (stack.enter_context(world.timelines.feed(None)) for _ in range(load.MAX_LONG_RUNNING + 1))
         for feed in admitted:
             feed.open(0, TimelineRequest(user="ann"), b"")
-        await until(lambda: world.timelines.queue.lanes[Lane.LONG]._admitted == len(admitted))
+        await until(lambda: len(world.timelines.queue.lanes[Lane.LONG]._limiter) == len(admitted))
         last.open(0, TimelineRequest(user="ann"), b"")
         _, news = await asyncio.wait_for(last.next(), 60)
         assert isinstance(news, Ended)

@@ -7,6 +7,9 @@ import math
 import os
 import sqlite3
 import threading
+from functools import partial
+from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock, PropertyMock
 
 import pytest
 
@@ -18,7 +21,7 @@ from tinysns.service.reads.query_runner import Lane, LongQuery, QueryRunner
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 
-BLOCKS_READ = query_runner._blocks_read
+USAGE = query_runner._usage
 COUNT = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?) SELECT count(*) FROM n"
 LONG_ROWS = query_runner.MAX_SHORT_STEPS // 5  # each takes more than ten steps
 
@@ -35,14 +38,29 @@ def lookups(machine):
         yield lookups
 
 
+def new_runner(lookups, is_state_free=lambda: True, may_rest=lambda: True):
+    submitter = Mock(make_way_for_checkpoint=AsyncMock())
+    type(submitter).is_state_free = PropertyMock(side_effect=is_state_free)
+    return contextlib.closing(QueryRunner(lookups, submitter, may_rest))
+
+
+def set_usage(monkeypatch, blocks=lambda: 0, sleeps=lambda: 0):
+    monkeypatch.setattr(query_runner, "_usage", lambda: SimpleNamespace(ru_inblock=blocks(), ru_nvcsw=sleeps()))
+
+
+def short(runner, query):
+    return runner.run(query, Lane.SHORT)
+
+
 @pytest.fixture
 def runner(lookups, monkeypatch):
     """A runner for which no query is slow, however busy the machine is. Each test brings back one limit."""
-    for limit in ("MAX_CPU_SECONDS", "MAX_SECONDS", "THREADS_FACTOR"):
+    for limit in ("THREADS_FACTOR", "_FACTOR_IN_THREADS"):
         monkeypatch.setattr(query_runner, limit, math.inf)
-    monkeypatch.setattr(query_runner, "_blocks_read", lambda: 0)
-    monkeypatch.setattr(query_runner, "_UNCHECKED_SECONDS", 0.0)
-    with contextlib.closing(QueryRunner(lookups, lambda: True)) as runner:
+    set_usage(monkeypatch)
+    monkeypatch.setattr(query_runner, "MAX_SECONDS", 0.0)
+    monkeypatch.setattr(query_runner, "_LOOK_SECONDS", 0.0)
+    with new_runner(lookups) as runner:
         yield runner
 
 
@@ -51,18 +69,18 @@ def is_on_loop():
 
 
 async def test_a_short_query_needs_no_thread(runner):
-    assert await runner.run(is_on_loop)
+    assert await short(runner, is_on_loop)
 
 
 @pytest.mark.parametrize("answers", [[False], [True, False]], ids=["at once", "before its turn"])
 async def test_a_query_uses_a_thread_while_the_state_is_busy(lookups, answers):
-    with contextlib.closing(QueryRunner(lookups, iter(answers).__next__)) as runner:
-        assert not await runner.run(is_on_loop)
+    with new_runner(lookups, iter(answers).__next__) as runner:
+        assert not await short(runner, is_on_loop)
 
 
-@pytest.mark.parametrize("limit", ["MAX_CPU_SECONDS", "MAX_SECONDS"])
-async def test_a_thread_repeats_a_slow_query_and_takes_the_next_ones(runner, lookups, monkeypatch, limit):
-    monkeypatch.setattr(query_runner, limit, 0.001)
+@pytest.mark.parametrize("sign", ["blocks", "sleeps"])
+async def test_a_thread_repeats_a_slow_query_and_takes_the_next_ones(runner, lookups, monkeypatch, sign):
+    set_usage(monkeypatch, **{sign: itertools.count().__next__})
     tries = []
 
     def count():
@@ -70,19 +88,51 @@ async def test_a_thread_repeats_a_slow_query_and_takes_the_next_ones(runner, loo
             tries.append((is_on_loop(), view.database))
             return view.database.execute(COUNT, (1 << 60 if is_on_loop() else 1000,)).fetchall()
 
-    assert await runner.run(count) == [(1000,)]
+    assert await short(runner, count) == [(1000,)]
     assert tries == [(True, tries[0][1]), (False, tries[0][1])]
-    assert not await runner.run(is_on_loop)
+    assert not await short(runner, is_on_loop)
 
 
 async def test_queries_return_to_the_loop_after_a_slow_one(runner, monkeypatch):
     monkeypatch.setattr(query_runner, "THREADS_FACTOR", 50)
-    monkeypatch.setattr(query_runner, "MAX_SECONDS", 0.0)
-    await runner.run(is_on_loop)
-    monkeypatch.setattr(query_runner, "MAX_SECONDS", math.inf)
+    set_usage(monkeypatch, sleeps=itertools.count().__next__)  # in threads, these are waits for the GIL
+    await short(runner, is_on_loop)
     async with asyncio.timeout(100):
-        while not await runner.run(is_on_loop):
+        while not await short(runner, is_on_loop):
             pass
+
+
+async def test_a_long_query_leaves_the_loop_once_and_keeps_no_other_from_it(runner, lookups):
+    counting = Mock(side_effect=Counting(lookups))
+    with pytest.raises(LongQuery):
+        await short(runner, counting)
+    assert counting.call_count == 1
+    assert await short(runner, is_on_loop)
+
+
+@pytest.mark.parametrize("may_rest", [True, False])
+async def test_queries_rest_while_the_loop_has_other_work(runner, lookups, monkeypatch, may_rest):
+    """The clock counts queries and turns of the other work, so the machine's speed decides nothing."""
+    order = []
+    clock = SimpleNamespace(monotonic=lambda: order.count("query") / 100, thread_time=lambda: order.count("other"))
+    monkeypatch.setattr(query_runner, "time", clock)
+    monkeypatch.setattr(query_runner, "_REST_STEP_SECONDS", 0.0)
+
+    async def other():
+        for _ in range(100):
+            order.append("other")
+            await asyncio.sleep(0)
+
+    with new_runner(lookups, may_rest=lambda: may_rest) as runner:
+        await asyncio.gather(other(), *(short(runner, partial(order.append, "query")) for _ in range(10)))
+    assert (order[-1] == "query") == may_rest
+
+
+async def test_a_long_query_begins_only_after_the_last_one_and_after_a_checkpoint(in_threads):
+    order = []
+    in_threads._submitter.make_way_for_checkpoint.side_effect = partial(order.append, "checkpoint")
+    await asyncio.gather(*(in_threads.run(partial(order.append, "query"), Lane.LONG) for _ in range(3)))
+    assert order == ["checkpoint", "query"] * 3
 
 
 async def test_a_query_that_reads_from_the_disk_leaves_the_loop(runner, machine, lookups, monkeypatch):
@@ -91,8 +141,9 @@ async def test_a_query_that_reads_from_the_disk_leaves_the_loop(runner, machine,
     log.follow("bob", "ada")
     log.post("ada", *["x" * 1000] * 100)
     machine.tidy()
-    monkeypatch.setattr(query_runner, "_blocks_read", BLOCKS_READ)
-    before, tries = BLOCKS_READ(), []
+    monkeypatch.setattr(query_runner, "_usage", USAGE)
+    monkeypatch.setattr(query_runner, "MAX_SECONDS", math.inf)
+    before, tries = USAGE().ru_inblock, []
 
     def newest():
         tries.append(is_on_loop())
@@ -100,17 +151,17 @@ async def test_a_query_that_reads_from_the_disk_leaves_the_loop(runner, machine,
 
     with machine.database().open("rb") as file:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        assert len(await runner.run(newest)) == 100
-    if BLOCKS_READ() == before:
+        assert len(await short(runner, newest)) == 100
+    if USAGE().ru_inblock == before:
         pytest.skip("the kernel counts no reads on this file system")
     assert tries == [True, False]
 
 
 async def test_the_loop_stays_free_while_threads_read_from_the_disk(runner, lookups, monkeypatch):
-    monkeypatch.setattr(query_runner, "_blocks_read", itertools.count().__next__)
+    set_usage(monkeypatch, blocks=itertools.count().__next__)
     free_after_first = itertools.chain([False], itertools.repeat(True))
-    with contextlib.closing(QueryRunner(lookups, free_after_first.__next__)) as runner:
-        assert [await runner.run(is_on_loop) for _ in range(2)] == [False, False]
+    with new_runner(lookups, free_after_first.__next__) as runner:
+        assert [await short(runner, is_on_loop) for _ in range(2)] == [False, False]
 
 
 async def test_other_work_runs_between_the_queries_of_a_crowd(runner, monkeypatch):
@@ -121,7 +172,7 @@ async def test_other_work_runs_between_the_queries_of_a_crowd(runner, monkeypatc
         order.append("query")
         asyncio.get_running_loop().call_soon(order.append, "other")
 
-    await asyncio.gather(*(runner.run(query) for _ in range(3)))
+    await asyncio.gather(*(short(runner, query) for _ in range(3)))
     assert order == ["query", "other"] * 3
 
 
@@ -137,7 +188,7 @@ async def test_a_failed_or_cancelled_query_does_not_affect_the_next_one(runner, 
         with lookups.view() as view:
             view.database.execute("SELECT * FROM nothing")
 
-    tasks = [asyncio.create_task(runner.run(query)) for query in (refused, refused, refused, wrong, is_on_loop)]
+    tasks = [asyncio.create_task(short(runner, query)) for query in (refused, refused, refused, wrong, is_on_loop)]
     await asyncio.sleep(0)
     tasks[0].cancel()
     outcomes = await asyncio.gather(*tasks, return_exceptions=True)
@@ -163,15 +214,15 @@ class Counting:
 
 @pytest.fixture
 def in_threads(lookups):
-    with contextlib.closing(QueryRunner(lookups, lambda: False)) as runner:
+    with new_runner(lookups, lambda: False) as runner:
         yield runner
 
 
 async def test_a_short_query_does_not_wait_for_long_ones(in_threads, lookups):
     counting = Counting(lookups)
-    long_ones = asyncio.gather(*(in_threads.run(counting) for _ in range(16)))
+    long_ones = asyncio.gather(*(in_threads.run(counting, Lane.LONG) for _ in range(16)))
     await until(lambda: counting.long_tries)
-    assert await asyncio.wait_for(in_threads.run(Counting(lookups, 10)), 60) == 10
+    assert await asyncio.wait_for(short(in_threads, Counting(lookups, 10)), 60) == 10
     counting.may_end.set()
     assert await long_ones == [LONG_ROWS] * 16
     assert counting.long_tries == 16
@@ -183,14 +234,14 @@ async def test_the_short_lane_reports_a_long_query(in_threads, lookups):
 
 
 async def test_queries_that_wait_for_the_disk_run_in_parallel_and_once(in_threads, lookups, monkeypatch):
-    monkeypatch.setattr(query_runner, "_blocks_read", itertools.count().__next__)
+    set_usage(monkeypatch, blocks=itertools.count().__next__)
     disk, tries = threading.Barrier(4, timeout=60), []
 
     def query():
         tries.append(disk.wait())
         return Counting(lookups, 1000)()
 
-    assert await asyncio.gather(*(in_threads.run(query) for _ in range(4))) == [1000] * 4
+    assert await asyncio.gather(*(short(in_threads, query) for _ in range(4))) == [1000] * 4
     assert len(tries) == 4
 
 

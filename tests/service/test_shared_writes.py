@@ -10,7 +10,7 @@ import pytest
 from tests.service.support import Member, fails, round_trips
 from tests.waiting import until
 from tinysns.client._links.stream import LinkLost
-from tinysns.client._links.write_stream import WriteStream
+from tinysns.client._links.write_stream import MAX_SHORT_MESSAGES, WriteStream
 from tinysns.domain.levels import LevelTooLow
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS
 from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
@@ -25,7 +25,7 @@ from tinysns.wire.v1.sns_pb2 import Answer, Command, Commands, Login, Post
 async def stream(master: Member) -> AsyncIterator[WriteStream]:
     crashes: list[BaseException] = []
     tasks = Tasks(crashes.append)
-    yield WriteStream(master.channel, tasks, "", Mock(timeout_seconds=lambda: 60.0))
+    yield WriteStream(master.channel, tasks, "", Mock(timeout_seconds=lambda: 60.0, calls_on_line=lambda: 0))
     await tasks.stop()
     assert not crashes
 
@@ -64,6 +64,19 @@ async def test_each_session_gets_its_own_answers(stream: WriteStream) -> None:
     await until(lambda: not stream.is_busy)
     for session, writer in writers.items():
         assert [(a.number, a.outcome) for a in writer.answers] == list(enumerate(outcomes[: 1 + session % 3], 1))
+
+
+async def test_writes_share_a_message_while_the_master_is_some_messages_behind(
+    master: Member, stream: WriteStream
+) -> None:
+    master.submitter.stop_applying()
+    for session in range(1, 4 * MAX_SHORT_MESSAGES):
+        writer = Writer(stream, login(session))
+        await until(lambda: stream._sending is None)
+    await until(lambda: master.submitter.waits == MAX_SHORT_MESSAGES)
+    assert writer.unsent
+    master.submitter.resume_applying()
+    await until(lambda: writer.answers)
 
 
 async def test_answers_to_an_earlier_attempt_are_dropped_and_the_others_stay_intact(

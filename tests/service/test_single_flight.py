@@ -54,7 +54,7 @@ async def test_a_failure_reaches_all_callers_and_later_ones_are_served() -> None
 @pytest.fixture
 def long_queries(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let a few users count as a large list."""
-    for name, value in {"_UNCHECKED_SECONDS": 0, "MAX_SECONDS": 0, "_CHECK_EVERY_STEPS": 1}.items():
+    for name, value in {"MAX_SHORT_STEPS": 5, "_CHECK_EVERY_STEPS": 1}.items():
         monkeypatch.setattr(query_runner, name, value)
 
 

@@ -17,7 +17,8 @@ from tinysns.client.waits import Waits
 from tinysns.domain.names import MAX_NAME_CHARACTERS, MAX_TEXT_BYTES
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, open_channel
 from tinysns.runtime.tasks import Tasks
-from tinysns.service.timelines import budget, feed, read_queue
+from tinysns.service.reads import load
+from tinysns.service.timelines import budget, feed
 from tinysns.service.timelines.feed import MAX_BACKLOG_POSTS
 from tinysns.storage.pages import PAGE_CHARACTERS
 from tinysns.wire.v1 import sns_pb2
@@ -415,7 +416,7 @@ async def test_a_stream_that_is_not_read_stops_the_queries_of_its_timelines(mast
         await until(lambda: master.counters.local_reads == 200)
         async with NativeTimeline(master, "follower") as other:  # its queries come after all that the stream may make
             assert await other.read(len(LONG_TEXTS)) == LONG_TEXTS
-        assert 0 < master.hub.budget.held_bytes < read_queue.MAX_RUNNING * 4 * PAGE_CHARACTERS, "three copies of each"
+        assert 0 < master.hub.budget.held_bytes < load.MAX_RUNNING * 4 * PAGE_CHARACTERS, "three copies of each"
 
 
 async def test_streams_that_are_not_read_make_pages_shorter_and_stop_no_other(

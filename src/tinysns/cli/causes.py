@@ -114,6 +114,8 @@ def of_master(master: MasterState, cluster: ClusterStatus) -> Iterator[Problem]:
         yield master.cause.told_as(f"the master refuses {refused}: {master.cause.sentence}")
     for cause in master.router_causes:
         yield cause.told_as(f"the master cannot report to a router: {cause.sentence}")
+    if master.load_cause:
+        yield master.load_cause
 
 
 def of_backup_router(router: RouterState, slave: SlaveState, log: Sequence[recent_log.Entry]) -> Problem:

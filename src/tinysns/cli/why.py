@@ -269,7 +269,9 @@ def _repeats_a_cause(known: Known, entry: recent_log.Entry) -> bool:
         process = known.master if entry.event.kind == "master" else known.slave
         return bool(entry.event.why and process.unreachable)
     master, slave = known.master, known.slave
-    reported = filter(None, (master.cause, *master.router_causes, slave.master_cause, slave.backup_router_cause))
+    reported = filter(
+        None, (master.cause, master.load_cause, *master.router_causes, slave.master_cause, slave.backup_router_cause)
+    )
     return any(entry.sentence == one.sentence or entry.sentence.endswith(with_remedy(one)) for one in reported)
 
 

@@ -83,7 +83,7 @@ class UnknownOutcome(Indefinite):
 
 
 class Unreachable(Definite):
-    """No process answered in time, and nothing was sent that could take effect.
+    """No process answered in time, or the masters are overloaded. Nothing was sent that could take effect.
 
     `nobody_there`: each router is silent, refuses the connection or is unreachable. The service may be down, or in
     another network.

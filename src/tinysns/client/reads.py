@@ -1,9 +1,8 @@
 """The calls that need no session: timelines, lists and pages. Each can safely be repeated."""
 
 import builtins  # in the annotations of Reads, `list` means its method from Python 3.14 on
-import math
-from collections.abc import AsyncGenerator, Callable, Sequence
-from contextlib import aclosing
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
+from contextlib import AsyncExitStack, aclosing, asynccontextmanager
 from functools import partial
 from numbers import Integral
 
@@ -11,6 +10,7 @@ from tinysns.client import results
 from tinysns.client._links.calls import read
 from tinysns.client._links.link import A, Method, Q
 from tinysns.client._links.picker import Picker
+from tinysns.client._links.retry import Work
 from tinysns.client._reads.cursor import Cursor
 from tinysns.client._reads.timeline import Subscription, batches_of
 from tinysns.client.errors import CursorAhead, Reason, Unreachable, definite, require
@@ -22,6 +22,7 @@ from tinysns.client.waits import Waiting, Waits
 from tinysns.domain.names import check_name
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc import calls
+from tinysns.runtime.limiter import Deadline
 from tinysns.runtime.time_limit import TimeLimit
 from tinysns.wire.v1 import sns_pb2
 
@@ -76,8 +77,8 @@ class Reads(Pages):
             request = _request(user, after_position, 1 if from_now else newest, backlog=from_now, deletions=deletions)
             return Subscription(self._picker, waiting, Cursor(request, skips_backlog=from_now), only, self._token)
 
-        unanswered = partial(self._unanswered, waiting, only)
-        return Timeline(subscribe, after_position or 0, self._limits.deadline_seconds, unanswered)
+        unanswered, places = partial(self._unanswered, waiting, only), self._picker.places(Work.TIMELINE, only)
+        return Timeline(subscribe, after_position or 0, self._limits.deadline_seconds, unanswered, places.place)
 
     async def timeline_batches(
         self,
@@ -119,17 +120,19 @@ class Reads(Pages):
         waiting = self._waiting_for(user)
         self._check_connected()
         request = _request(user, after_position, newest, until_now=True)
-        async with aclosing(batches_of(self._picker, waiting, request, only, token=self._token)) as batches:
-            while True:
-                try:
-                    async with TimeLimit(self._limits.deadline_seconds):
-                        batch = await anext(batches)
-                except StopAsyncIteration:
-                    return
-                except TimeoutError:
-                    raise self._unanswered(waiting, only) from None
+        async with AsyncExitStack() as stack:
+            async with self._in_turn(Work.TIMELINE, waiting, only) as deadline:
+                batches = batches_of(self._picker, waiting, request, only, token=self._token, deadline=deadline)
+                stack.push_async_callback(batches.aclose)
+                batch = await anext(batches, None)
+            while batch is not None:
                 if batch:
                     yield batch
+                try:
+                    async with TimeLimit(self._limits.deadline_seconds):
+                        batch = await anext(batches, None)
+                except TimeoutError:
+                    raise self._unanswered(waiting, only) from None
 
     async def list(self, user: str) -> Listing:
         """Return all users, and the followers and follows of `user`. Raise Unreachable or Definite.
@@ -151,13 +154,19 @@ class Reads(Pages):
 
     async def _read(self, what: str, method: "Method[Q, A]", request: Q) -> A:
         self._check_connected()
-        limit_seconds = self._limits.deadline_seconds
         with self._waits.waiting(what) as waiting:
-            try:
-                async with TimeLimit(None if limit_seconds == math.inf else limit_seconds):
-                    return await read(self._picker, waiting, method, request, self._token)
-            except TimeoutError:
-                raise self._unanswered(waiting) from None
+            async with self._in_turn(Work.READ, waiting) as deadline:
+                return await read(self._picker, waiting, method, request, self._token, deadline=deadline)
+
+    @asynccontextmanager
+    async def _in_turn(self, work: Work, waiting: Waiting, only: Sequence[str] = ()) -> AsyncIterator[Deadline]:
+        """Run the block in one of the client's places, within the time limit of a call. Raise Unreachable."""
+        deadline = Deadline.after(self._limits.deadline_seconds)
+        try:
+            async with self._picker.places(work, only).place(deadline):
+                yield deadline
+        except TimeoutError:
+            raise self._unanswered(waiting, only) from None
 
     def _waiting_for(self, user: str) -> Waiting:
         return self._waits.waiting(f"the timeline of {user!r}")

@@ -5,7 +5,7 @@ import math
 import traceback
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
-from contextlib import suppress
+from contextlib import AbstractAsyncContextManager, suppress
 from numbers import Real
 from typing import Any, NoReturn, Self, TypeVar
 
@@ -14,6 +14,7 @@ from tinysns.client._process import check_loop
 from tinysns.client._reads.timeline import State, Subscription
 from tinysns.client.errors import Definite, Reason, Unreachable, definite
 from tinysns.client.results import TimelinePost
+from tinysns.runtime.limiter import Deadline
 from tinysns.runtime.time_limit import TimeLimit
 
 T = TypeVar("T")
@@ -25,6 +26,7 @@ class Timeline(AsyncGenerator[TimelinePost]):
     It ends with `close`, with the end of an `async with` block, with an error, or when nothing refers to it.
     `batches`: opens the queue of its batches.
     `unanswered`: returns the error for an `open` that takes longer than `open_seconds`.
+    `place`: surrounds the wait of `open`, and raises TimeoutError at its deadline.
     """
 
     def __init__(
@@ -33,11 +35,13 @@ class Timeline(AsyncGenerator[TimelinePost]):
         cursor: int,
         open_seconds: float,
         unanswered: Callable[[], Unreachable],
+        place: Callable[[Deadline], AbstractAsyncContextManager[object]] = lambda limit: TimeLimit(limit.left_seconds),
     ) -> None:
         self._subscribe = batches
         self._after_position = cursor
         self._open_seconds = open_seconds
         self._unanswered = unanswered
+        self._place = place
         self._subscription: Subscription | None = None  # from the first use on
         self._loop: asyncio.AbstractEventLoop | None = None  # of the first use
         self._posts = deque[TimelinePost]()  # the rest of one batch
@@ -54,8 +58,11 @@ class Timeline(AsyncGenerator[TimelinePost]):
 
         Raise Unreachable after `Limits.deadline_seconds`, and Definite.
         """
+        if self._start_position is not None:
+            return self
+        check_loop(self._loop)
         try:
-            async with TimeLimit(self._open_seconds):
+            async with self._place(Deadline.after(self._open_seconds)):
                 while self._start_position is None:
                     self._refill()
                     await self._changed()

@@ -181,6 +181,11 @@ ADVICE = {
         "repair {host}, or raise master_disk_stall_ms to accept its lag",
         "wait for {host}, or end programs that keep this machine busy",
     ),
+    Code.OVERLOADED: Advice(
+        "Clients want more reads than the master can answer",
+        "add readers, or let the clients read less; see 'Size a cluster' in docs/figures.md",
+        "let the clients read less",
+    ),
     Code.DISK_STALLED: Advice(
         "A write to the log hangs", f"{_AGAIN} see `sudo dmesg` on {{host}}, and repair the disk"
     ),

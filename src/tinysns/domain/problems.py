@@ -50,6 +50,7 @@ class Code(StrEnum):
     NOT_ADDED = auto()
     REMOVED = auto()
     SLOW = auto()
+    OVERLOADED = auto()
     DISK_STALLED = auto()
     QUORUM_LACKS_SPACE = auto()
     ROUTER_REFUSES = auto()

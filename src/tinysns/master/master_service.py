@@ -28,6 +28,7 @@ from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.call_limits import failed
 from tinysns.service.counters import Counters
+from tinysns.service.reads.load import Load
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
@@ -57,6 +58,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         state: StateMachine,
         lookups: Lookups,
         counters: Counters,
+        load: Load,
         router_links: RouterLinks,
         node: raftnode.Node,
     ) -> None:
@@ -65,6 +67,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
         self._started_unix_ns = time.time_ns()  # for display
         self._replica, self._members, self._levels, self._state = replica, members, levels, state
         self._counters, self._router_links = counters, router_links
+        self._load = load
         self._digest = SingleFlight(lambda: asyncio.to_thread(lookups.digest))  # each digest reads the whole state
         self._copies = SnapshotSender(state.copy_to, settings.data / "state")
         self._addresses = {m.node: m.address for m in settings.members}
@@ -120,6 +123,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             problem=replica.problem or replica.no_space,
             cause=encode_problem(replica.cause),
             link_cause=encode_problem(replica.link_cause),
+            load_cause=encode_problem(self._load.cause),
             role=pb.Role.Name(view.role),
             leader=view.leader,
             leader_address=self._addresses.get(view.leader, ""),
@@ -217,6 +221,8 @@ def _figures(status: pb.MasterStatus) -> Iterator[Figure]:
     yield Figure("tinysns_master_aside", status.aside, "1 if it is too slow to serve clients, but still works")
     refuses = status.serving and bool(status.problem)
     yield Figure("tinysns_master_refusing_posts", refuses, "1 if it refuses posts, because the disks are nearly full")
+    is_overloaded = status.HasField("load_cause")
+    yield Figure("tinysns_master_overloaded", is_overloaded, "1 if clients want more reads than it can answer")
     yield Figure("tinysns_master_leading", status.role == pb.LEADER, "1 if it is the leader")
     yield Figure("tinysns_master_term", status.term, "Raft term, which grows with each election")
     yield Figure("tinysns_master_voters", len(status.voters), "Members that vote, by this master's log")

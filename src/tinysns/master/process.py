@@ -134,6 +134,7 @@ class Master:
             state,
             lookups,
             services.counters,
+            services.reads.load,
             self._router_links,
             node,
         )

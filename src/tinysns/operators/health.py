@@ -3,7 +3,8 @@
 `sns status`, the playbooks, chaos tests and benchmarks all use this definition, through `ClusterStatus.problems`.
 
 A cluster is healthy if all processes answer and serve, one master leads, and the members are those of the settings.
-Problems of readers, and masters that have stepped aside, are marked: they stop no write, deploy or rolling restart.
+Problems of readers, masters that have stepped aside, and an overload are marked: they stop no write, deploy or rolling
+restart.
 """
 
 from collections.abc import Iterable, Iterator
@@ -30,7 +31,10 @@ class Finding:
 
 
 def findings_of(cluster: ClusterState) -> Iterator[Finding]:
-    """Yield the findings of the whole cluster, then one for each affected host. Hosts that do not answer come first."""
+    """Yield the findings of the whole cluster, then one for each affected host, then an overload.
+
+    Hosts that do not answer come first.
+    """
     removed = [Finding(of_removed(master, cluster.masters), master.reader) for master in cluster.removed]
     cluster = _without_removed(cluster)
     found = overview_of(cluster)
@@ -48,6 +52,9 @@ def findings_of(cluster: ClusterState) -> Iterator[Finding]:
     for host, findings in hosts.items():  # the first one can cause the others, so its code stands for all
         joined = findings[0].problem.told_as("; ".join(finding.sentence for finding in findings), host=host)
         yield Finding(joined, all(finding.spares_quorum for finding in findings), host)
+    if overloaded := [master.name for master in cluster.masters if master.load_cause]:
+        sentence = f"the masters are overloaded: clients want more reads than {', '.join(overloaded)} can answer"
+        yield Finding(problem(Code.OVERLOADED, sentence), spares_quorum=True)
 
 
 def of_missing_leader(cluster: ClusterState, sentence: str) -> Problem:

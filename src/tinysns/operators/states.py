@@ -87,6 +87,7 @@ class MasterState:
     cause: Problem | None = None
     router_causes: tuple[Problem, ...] = ()
     link_cause: Problem | None = None
+    load_cause: Problem | None = None
 
     @property
     def leads(self) -> bool:

@@ -108,8 +108,12 @@ def state_in(reply: master_pb2.MasterStatus, master: str) -> MasterState:
     of_routers = [*map(decode_problem, reply.router_causes)] or [
         Problem(Code.ROUTER_REFUSES, text) for text in reply.router_problems
     ]
-    of_link = decode_problem(reply.link_cause)
-    causes = {"cause": cause, "router_causes": tuple(filter(None, of_routers)), "link_cause": of_link}
+    causes = {
+        "cause": cause,
+        "router_causes": tuple(filter(None, of_routers)),
+        "link_cause": decode_problem(reply.link_cause),
+        "load_cause": decode_problem(reply.load_cause),
+    }
     return _state(MasterState, reply, address=master, role=role, listed=listed, problem=problem, **causes)
 
 

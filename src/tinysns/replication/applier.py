@@ -37,6 +37,9 @@ LOCK_RETRY_SECONDS = 0.01
 MAX_LOG_BYTES = 96 * 1024 * 1024  # a longer log is compacted even if it has few entries
 _TIGHT_LOG_BYTES = 64 * 1024 * 1024  # the limit on a tight disk; the native member removes no file of a shorter log
 CHECKPOINT_SECONDS = 1.0
+# Long queries make way for a checkpoint once in so many bytes of write-ahead log. A backup can also keep that log, and
+# they must not wait for its end.
+_MAKE_WAY_EVERY_BYTES = 16 * 1024 * 1024
 _TIGHT_PAUSE_SECONDS = 0.25
 _SWEEPING_PAUSE_SECONDS = 0.03
 
@@ -182,6 +185,8 @@ class Compactor:
         self._keep_entries = settings.consensus.keep_entries
         self._durable = -1
         self._sweeps = False
+        self._next_run_ended = asyncio.Event()
+        self._made_way_at_bytes = 0  # what the write-ahead log kept, although long queries had made way
         self.space = measure(settings, state)
         """the measurement at the end of the last run"""
 
@@ -192,15 +197,24 @@ class Compactor:
             return _SWEEPING_PAUSE_SECONDS
         return _TIGHT_PAUSE_SECONDS if self.space.is_tight else CHECKPOINT_SECONDS
 
+    async def make_way(self) -> None:
+        """Wait for the next run, if queries keep the write-ahead log from being reset. Call this between long ones."""
+        if self._state.kept_log_bytes > self._made_way_at_bytes + _MAKE_WAY_EVERY_BYTES:
+            await self._next_run_ended.wait()
+            self._made_way_at_bytes = self._state.kept_log_bytes
+
     async def run_once(self) -> None:
         """Write a checkpoint, and compact the log if it is long enough. Tidy the state if it is idle or needs room.
 
         Do not call this while the state is being replaced.
         """
         state, is_tight = self._state, self.space.is_tight
+        ended, self._next_run_ended = self._next_run_ended, asyncio.Event()
         is_idle = state.applied_index == self._durable
         if not is_idle:
             self._durable = await self._applier.beside(state.checkpoint)
+        self._made_way_at_bytes = min(self._made_way_at_bytes, state.kept_log_bytes)
+        ended.set()
         if not is_idle or is_tight:
             self._compact(is_tight)
         self._sweeps = state.has_dropped_rows and (is_idle or is_tight)

@@ -56,6 +56,9 @@ class Submitter(Protocol):
         Raise NotServing.
         """
 
+    async def make_way_for_checkpoint(self) -> None:
+        """Return when the next long query may start. Without a pause between them, SQLite's log would grow for ever."""
+
     async def serving(self, *, writes: bool = False) -> None:
         """Wait until this master accepts reads, or writes as well if `writes` is set.
 

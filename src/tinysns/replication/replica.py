@@ -141,6 +141,9 @@ class Replica:
             raise NotServing(self._refusal.sentence)
         await self._reads.wait()
 
+    async def make_way_for_checkpoint(self) -> None:
+        await self._compactor.make_way()
+
     async def serving(self, *, writes: bool = False) -> None:
         while self._refusal or (writes and self.problem):
             if self._problems.stopping:

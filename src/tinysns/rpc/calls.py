@@ -13,6 +13,11 @@ from tinysns.wire.v1 import master_pb2, router_pb2, slave_pb2, sns_pb2
 Q = TypeVar("Q", bound=Message)
 A = TypeVar("A", bound=Message)
 
+SHORTEST_READ = sns_pb2.UsersRequest(limit=1)
+"""The library's health check of a master. It waits for no other reads."""
+OVERLOAD_REPORT = ("tinysns-overload", "1")
+"""In the metadata of a health check: the client has more reads than it can send (client/_links/places.py)."""
+
 
 def _unary(name: str, request: type[Q], reply: type[A]) -> Callable[[Channel], UnaryUnaryMultiCallable[Q, A]]:
     return lambda channel: channel.unary_unary(f"/tinysns.v1.{name}", request.SerializeToString, reply.FromString)

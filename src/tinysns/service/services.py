@@ -24,10 +24,10 @@ class Services:
         self.reads = Queries(lookups, submitter, self.counters)
         submitter.add_listener(self.hub)
         timelines = self.timelines = Timelines(self.hub, self.reads, self.counters)
-        own = v1.SnsService(submitter, timelines, settings.hold_seconds)
+        v1.SnsService(submitter, timelines, settings.hold_seconds).add_to(server)
         service = LocalService(submitter, timelines, settings.hold_seconds)
         self.gateway = Gateway(service, tasks, settings)
-        server.add_generic_rpc_handlers((own.handlers(), *self.gateway.handlers()))
+        server.add_generic_rpc_handlers(self.gateway.handlers())
         self.names = (v1.SERVICE, *self.gateway.names)
         """full names of the gRPC services, for reflection"""
 

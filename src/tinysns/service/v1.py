@@ -8,15 +8,21 @@ from functools import partial
 from typing import Any, TypeAlias
 
 import grpc
+from grpc_status import rpc_status
 
 from tinysns.replication.interface import Submitter
+from tinysns.rpc import calls
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.rpc.failures import unknown_user
 from tinysns.rpc.raw import Context, parse
+from tinysns.rpc.server import Handlers
+from tinysns.runtime.limiter import Deadline
 from tinysns.service.call_limits import errors_answered, joined_if_fitting, time_limit
 from tinysns.service.reads import pages
 from tinysns.service.reads.admission import proof_of
+from tinysns.service.reads.load import refusal
 from tinysns.service.reads.queries import in_pieces
+from tinysns.service.reads.query_runner import Lane
 from tinysns.service.timelines.feed import Feed, Timelines
 from tinysns.service.timelines.news import Delivery, Ended
 from tinysns.service.timelines.shared_stream import SharedStream
@@ -25,6 +31,8 @@ from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2
 
 SERVICE = sns_pb2.DESCRIPTOR.services_by_name["Sns"].full_name
+_HEALTH_CHECK = calls.SHORTEST_READ.SerializeToString()
+_REFUSAL = rpc_status.to_status(refusal().status(definite=True))
 _Handler: TypeAlias = Callable[[Any, Context], Awaitable[bytes | None]]
 
 
@@ -36,19 +44,34 @@ class SnsService:
         self._timelines, self._hub, self._reads = timelines, timelines.hub, timelines.reads
         self._hold_seconds = hold_seconds
 
-    def handlers(self) -> grpc.GenericRpcHandler:
+    def add_to(self, server: Handlers) -> None:
         stream, call = grpc.stream_stream_rpc_method_handler, grpc.unary_unary_rpc_method_handler
         methods: dict[str, grpc.RpcMethodHandler[Any, Any]] = {
             "Write": stream(_answering(partial(self.write, False), definite=False)),
             "Writes": stream(_answering(partial(self.write, True), definite=False)),
-            "Timeline": grpc.unary_stream_rpc_method_handler(_answering(self.timeline)),
             "Timelines": stream(_answering(self.timelines)),
-            "List": call(_answering(self.list)),
-            "GetPosts": call(_answering(partial(self.page, pages.of_posts))),
-            "GetUsers": call(_answering(partial(self.page, pages.of_users))),
             "HasTimeline": call(_answering(self.has_timeline)),
         }
-        return grpc.method_handlers_generic_handler(SERVICE, methods)
+        reads: dict[str, grpc.RpcMethodHandler[Any, Any]] = {
+            "Timeline": grpc.unary_stream_rpc_method_handler(_answering(self.timeline)),
+            "List": call(self._unless_overloaded(self.list)),
+            "GetPosts": call(self._unless_overloaded(partial(self.page, pages.of_posts))),
+            "GetUsers": call(self._unless_overloaded(self.users)),
+        }
+        server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler(SERVICE, methods),))
+        # gRPC has a queue of new calls for each registered method, so a flood of reads delays no other call there.
+        server.add_registered_method_handlers(SERVICE, reads)
+
+    def _unless_overloaded(self, handler: _Handler) -> _Handler:
+        """Refuse a read first, and with a status that is ready. Each refusal takes the time of a part of an answer."""
+        answer = _answering(handler)
+
+        async def answer_or_refuse(raw: bytes, context: Context) -> bytes | None:
+            if raw != _HEALTH_CHECK and self._reads.refuses_new_call():
+                await context.abort_with_status(_REFUSAL)
+            return await answer(raw, context)
+
+        return answer_or_refuse
 
     async def write(self, shared: bool, _: object, context: Context) -> None:
         await WriteStream(context, self._submitter, self._hold_seconds, shared=shared).serve(self._hub)
@@ -56,7 +79,7 @@ class SnsService:
     async def timeline(self, raw: bytes, context: Context) -> None:
         request = parse(sns_pb2.TimelineRequest, raw)
         with self._timelines.feed(self._hold_seconds if context.time_remaining() is None else None) as feed:
-            feed.open(0, request, proof_of(context, request.token))
+            feed.open(0, request, proof_of(context, request.token), context.time_remaining())
             while (message := await _next_posts(feed, context)) is not None:
                 await context.write(message)
                 del message  # an idle stream must not keep it
@@ -66,18 +89,26 @@ class SnsService:
             await SharedStream(context, feed, self._timelines).carry()
 
     async def list(self, raw: bytes, context: Context) -> bytes:
-        user = parse(sns_pb2.ListRequest, raw).user
+        user, deadline = parse(sns_pb2.ListRequest, raw).user, Deadline.after(context.time_remaining())
         async with time_limit(context, self._hold_seconds):
             await self._reads.barrier()
         proof_of(context)  # it needs no token, but reports one that came without TLS
-        lists = await self._reads.run(_lists, user)
+        lists = await self._reads.run_until(deadline, _lists, user)
         return joined_if_fitting(await self._reads.users(), lists)
 
     async def page(self, query_of: Callable[[bytes], pages.Query], raw: bytes, context: Context) -> bytes:
         query, proof = query_of(raw), proof_of(context)
+        deadline = Deadline.after(context.time_remaining())
         async with time_limit(context, self._hold_seconds):
             await self._reads.barrier()
-        return await self._reads.run(pages.read, query, proof)
+        if raw == _HEALTH_CHECK:  # if it waited for other reads, clients would take this master for one that hangs
+            return await self._reads.run_in(Lane.SHORT, pages.read, query, proof)
+        return await self._reads.run_until(deadline, pages.read, query, proof)
+
+    async def users(self, raw: bytes, context: Context) -> bytes:
+        if raw == _HEALTH_CHECK and calls.OVERLOAD_REPORT in (context.invocation_metadata() or ()):
+            self._reads.load.note_report()
+        return await self.page(pages.of_users, raw, context)
 
     async def has_timeline(self, raw: bytes, _: Context) -> bytes:
         user = parse(sns_pb2.HasTimelineRequest, raw).user

@@ -74,6 +74,8 @@ class StateMachine:
         self._writing = threading.Lock()  # guards the ledger and the open transaction
         self._deletions = list[StoredDeletion]()
         self._unreadable_logged = False
+        self.kept_log_bytes = 0
+        """The size of the write-ahead log, if queries have kept the last checkpoint from resetting it; else 0."""
         self._long_log = LogLimit(log)
         # Held during a checkpoint, and while `install` replaces the connections.
         self._switching = threading.Lock()
@@ -219,11 +221,13 @@ class StateMachine:
             durable_index = self._sync_before_copy()
             if self._committed_index > opened.copied_index:
                 if opened.wal_bytes() <= WAL_LIMIT_BYTES:
+                    self.kept_log_bytes = 0
                     opened.copy_to_database("PASSIVE")
                     return durable_index
-                with self._writing:  # if writes and queries never pause, only TRUNCATE resets the file
+                with self._writing:  # if writes never pause, only TRUNCATE resets the file. A long query prevents it
                     self._commit(self._applied_index)
                     opened.copy_to_database("TRUNCATE")
+                    self.kept_log_bytes = opened.wal_bytes()
                 self._log_holders(opened)
             return durable_index
 

@@ -4,9 +4,11 @@ from collections.abc import Callable
 
 from tinysns.client._links.link import A, Method, Q
 from tinysns.client._links.picker import Picker
-from tinysns.client._links.retry import Work, raise_if_final
+from tinysns.client._links.retry import Work, raise_if_final, raise_if_overloaded
 from tinysns.client._links.stream import FAILURES
+from tinysns.client._links.timeout import sent_seconds
 from tinysns.client.waits import Waiting
+from tinysns.runtime.limiter import Deadline
 
 
 async def read(
@@ -17,19 +19,25 @@ async def read(
     token: str = "",
     on_error: Callable[[BaseException], None] = lambda _: None,
     work: Work = Work.READ,
+    deadline: Deadline | None = None,
 ) -> A:
-    """Return the first answer. This never gives up, so the caller must set a deadline.
+    """Return the first answer. This never gives up, so the caller must set a time limit.
+
+    `deadline`: the end of that limit, for the master. If it is finite, a master's refusal raises TooLate.
 
     Raise Definite if all masters would return the same error; its cause is the error of the master. `on_error` gets
     the error of each failed try, and may raise.
     """
     while True:
         link = await picker.pick_for_read(work, waiting)
+        limit_seconds = sent_seconds(deadline)
         try:
-            answer = await link.call(method, request, token)
+            answer = await link.call(method, request, token, limit_seconds)
         except FAILURES as e:
             on_error(e)
             raise_if_final(e)
+            if limit_seconds is not None:
+                raise_if_overloaded(e, link.address)
             waiting.reason = link.describe(e)
             link.note_failure(work, e)
         else:

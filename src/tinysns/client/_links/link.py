@@ -36,7 +36,7 @@ from tinysns.rpc import calls
 from tinysns.rpc.bearer import bearer
 from tinysns.rpc.failures import retry_seconds
 from tinysns.runtime.tasks import Tasks, start_task
-from tinysns.wire.v1.sns_pb2 import ListRequest, PostsRequest, TimelineNews, TimelineRequest, UsersRequest
+from tinysns.wire.v1.sns_pb2 import ListRequest, PostsRequest, TimelineNews, TimelineRequest
 
 Q = TypeVar("Q")
 A = TypeVar("A")
@@ -97,6 +97,7 @@ class Link:
         self._writes: dict[str, WriteStream] = {}
         self._timelines: dict[str, TimelineStream] = {}
         self._takes_tokens = True
+        self._must_report_overload = False
         self._watchdog = Watchdog(
             weakref.proxy(channel),
             tasks,
@@ -169,14 +170,16 @@ class Link:
             self._watch_requests()
             self.used_at = self._loop.time()
 
-    async def call(self, method: "Method[Q, A]", request: Q, token: str = "") -> A:
-        """Return the answer to a read. Raise one of FAILURES.
+    async def call(self, method: "Method[Q, A]", request: Q, token: str = "", limit_seconds: float | None = None) -> A:
+        """Return the answer to a read. Raise one of FAILURES. `limit_seconds`: its deadline, for the master.
 
         Wait as long as the master answers health checks. Another master would need the same time.
         """
         if self.state is not State.SERVING:
             raise LinkLost("does not answer")
-        call = self._tasks.start("call a master", _answer_or_error(method(self._channel), request, token))
+        call = self._tasks.start(
+            "call a master", _answer_or_error(method(self._channel), request, token, limit_seconds)
+        )
         self.calls[call] = _answer_bytes(request)
         self._watch_requests()
         began = self._loop.time()
@@ -205,8 +208,16 @@ class Link:
         """Return how long the master may make no progress. Each answer can wait behind the messages on their way."""
         return self._timeout.seconds + self._transfer_seconds()
 
+    def calls_on_line(self) -> int:
+        return self._timeout.calls_on_line
+
     def check_health(self) -> None:
         self._watchdog.check_health()
+
+    def report_overload(self) -> None:
+        """Send the master a health check, which reports that this client loses reads."""
+        self._must_report_overload = True
+        self.check_health()
 
     def describe(self, error: Failure) -> str:
         if isinstance(error, LinkLost):
@@ -272,8 +283,10 @@ class Link:
         """Make a health check, and change the state by its result."""
         began = self._loop.time()
         transfer_seconds = self._transfer_seconds()
+        metadata = (calls.OVERLOAD_REPORT,) if self._must_report_overload else ()
+        self._must_report_overload = False
         try:
-            await calls.user_page(self._channel)(UsersRequest(limit=1))
+            await calls.user_page(self._channel)(calls.SHORTEST_READ, metadata=metadata)
         except grpc.aio.AioRpcError as e:
             if e.code() is grpc.StatusCode.UNAVAILABLE:  # any other error concerns only this call
                 return self._become_failing(e)
@@ -377,9 +390,11 @@ class Link:
         await asyncio.shield(self._tasks.adopt(wait))
 
 
-async def _answer_or_error(begin: "grpc.aio.UnaryUnaryMultiCallable[Q, A]", request: Q, token: str) -> A | Exception:
+async def _answer_or_error(
+    begin: "grpc.aio.UnaryUnaryMultiCallable[Q, A]", request: Q, token: str, limit_seconds: float | None
+) -> A | Exception:
     try:
-        return await begin(request, metadata=bearer(token))
+        return await begin(request, metadata=bearer(token), timeout=limit_seconds)
     except grpc.aio.AioRpcError as e:
         if e.code() is grpc.StatusCode.CANCELLED:
             return LinkLost("does not answer")

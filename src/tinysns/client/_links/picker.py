@@ -11,6 +11,7 @@ from weakref import WeakValueDictionary
 
 from tinysns.client._links.homes import least_used
 from tinysns.client._links.link import Link, State
+from tinysns.client._links.places import Places
 from tinysns.client._links.pool import Pool
 from tinysns.client._links.resends import Resends
 from tinysns.client._links.retry import Work
@@ -24,6 +25,7 @@ class Picker:
     def __init__(self, pool: Pool) -> None:
         self.pool = pool
         self.resends = Resends()
+        self._places: dict[tuple[Work, frozenset[str]], Places] = {}
         self._choice = pool.choice
         self._queues = WeakValueDictionary[tuple[Work, frozenset[str]], OrderedDict[asyncio.Event, None]]()
 
@@ -73,6 +75,13 @@ class Picker:
         return link
 
     # -- reads and timelines -------------------------------------------------------------------------------------------
+
+    def places(self, work: Work, only: Collection[str] = ()) -> Places:
+        """Return the places for this work. Reads that need certain masters must not hold up the others."""
+        key = work, frozenset(only)
+        if key not in self._places:
+            self._places[key] = Places(self.pool)
+        return self._places[key]
 
     async def pick_for_read(self, work: Work, waiting: Waiting) -> Link:
         await self._reach_homes(work)

@@ -19,9 +19,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from tinysns.client._links import timing
+from tinysns.runtime.limiter import Deadline
 
 _MARGIN = 2  # an answer may take so many times as long as earlier ones
 _PACKET_BYTES = 1024
+_MAX_CALLS_PER_SECOND = 2_000  # about all that one process can make
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,11 +54,19 @@ class Timeout:
         """The timeout for short messages."""
         return max(self._floor_seconds, _MARGIN * self._round_trip_seconds, self._of_two.seconds_at(self._now()))
 
+    @property
+    def calls_on_line(self) -> int:
+        """How many calls the line can hold. Add them to each limit of calls in flight, so that a far client is fast."""
+        return int(self._line_seconds * _MAX_CALLS_PER_SECOND)
+
+    @property
+    def _line_seconds(self) -> float:
+        return max(0.0, self._round_trip_seconds - timing.PROCESSING_SECONDS)
+
     def transfer_seconds(self, size_bytes: int) -> float:
         """Return the further time for messages of this size."""
-        packet_seconds = self._round_trip_seconds - timing.PROCESSING_SECONDS
         shortest, longest = timing.PACKET_SECONDS
-        return size_bytes // _PACKET_BYTES * min(max(shortest, packet_seconds), longest)
+        return size_bytes // _PACKET_BYTES * min(max(shortest, self._line_seconds), longest)
 
     def note_round_trip(self, seconds: float) -> None:
         """Record the time from any request to its answer."""
@@ -95,6 +105,13 @@ def _need(master: str, seconds: float, now: float) -> _Need:
 def silent_link_seconds(size_bytes: int) -> float:
     """Return how long to keep a silent connection. Any work on it has no other master, so allow the slowest line."""
     return timing.SILENT_LINK_SECONDS + size_bytes // _PACKET_BYTES * timing.PACKET_SECONDS[1]
+
+
+def sent_seconds(deadline: Deadline | None) -> float | None:
+    """Return the time limit that a read carries to its master; None if it has none."""
+    if deadline is None or not deadline.is_finite:
+        return None
+    return min(max(0.0, deadline.left_seconds) + timing.DEADLINE_SLACK_SECONDS, timing.MAX_SENT_DEADLINE_SECONDS)
 
 
 def in_crowd(usual_seconds: float, crowd_seconds: float) -> float:

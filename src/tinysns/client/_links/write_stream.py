@@ -1,7 +1,8 @@
 """Carry the writes of all sessions to a master on one stream (`Writes` in sns.proto).
 
 A gRPC message costs more than the write in it. So writes that wait at the same moment share a message, and the sessions
-take turns with one write each. No write is delayed for that. The master answers in the order of the writes.
+take turns with one write each. A write is delayed for that only while the master is some messages behind. The master
+answers in the order of the writes.
 """
 
 import asyncio
@@ -27,6 +28,9 @@ from tinysns.wire.v1.sns_pb2 import Answer, Answers, Command, Commands
 # A message ends after so many commands. With all writes in one, this client and its master would wait for each other.
 _MESSAGE_COMMANDS = 32
 _MESSAGE_BYTES = 16 * 1024  # 0.5 s at 256 kbit/s; only a message with a single command is longer
+# With so many unanswered messages that were not full, further writes wait, and share the next one. A master reads one
+# message in some turns of its loop, so a busy one falls behind a stream of single writes.
+MAX_SHORT_MESSAGES = 4
 
 
 class Writer(Protocol):
@@ -54,6 +58,8 @@ class Carrier(Protocol):
 
     def timeout_seconds(self) -> float: ...
 
+    def calls_on_line(self) -> int: ...
+
     def check_health(self) -> None: ...
 
     def on_writes_answered(self, waited_seconds: float, round_trip_seconds: float) -> None: ...
@@ -69,6 +75,7 @@ class Carrier(Protocol):
 class _Message:
     sent_at: float
     size_bytes: int = 0
+    is_short: bool = False  # it had room for further commands
 
 
 class WriteStream(Stream[Commands, Answers]):
@@ -87,6 +94,7 @@ class WriteStream(Stream[Commands, Answers]):
         self._ready = OrderedDict[Writer, None]()
         self._unanswered = deque[tuple[Writer, int, _Message]]()  # for each command; the number is the attempt
         self._taken = deque[tuple[Writer, int, Command]]()  # from its writer, but too long for the last message
+        self._short_messages = 0  # in `_unanswered`
         self._alarm = Alarm(self._on_due)
         self._progress_at = 0.0
         self._keeps_late_writes = False  # because all their writers can wait
@@ -109,6 +117,8 @@ class WriteStream(Stream[Commands, Answers]):
         self._send_soon()
 
     def _next_message(self) -> Commands | None:
+        if self._short_messages >= MAX_SHORT_MESSAGES + self._link.calls_on_line():
+            return None
         was_idle = not self._unanswered
         message = _Message(self._alarm.now())
         commands = list[Command]()
@@ -124,6 +134,8 @@ class WriteStream(Stream[Commands, Answers]):
             self._unanswered.append((writer, attempt, message))
             commands.append(command)
             tokens.append(token)
+        message.is_short = 0 < len(commands) < _MESSAGE_COMMANDS and not self._taken
+        self._short_messages += message.is_short
         if was_idle:
             self._note_progress()
         if any(tokens):
@@ -146,9 +158,13 @@ class WriteStream(Stream[Commands, Answers]):
             now = self._alarm.now()
             self._link.on_writes_answered(now - self._progress_at, now - self._unanswered[0][2].sent_at)
         for answer in message.answers[:]:  # an iterator over the field is slower
-            writer, attempt, _ = self._unanswered.popleft()
+            writer, attempt, sent = self._unanswered.popleft()
+            self._short_messages -= sent.is_short
+            sent.is_short = False
             if attempt == writer.attempt:
                 writer.on_answer(answer)
+        if self._ready:
+            self._send_soon()
         self._note_progress()
 
     def _note_progress(self) -> None:

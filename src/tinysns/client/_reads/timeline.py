@@ -10,6 +10,7 @@ answers health checks (link.py).
 """
 
 import asyncio
+import math
 from collections import deque
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import ExitStack, closing
@@ -18,13 +19,15 @@ from enum import Enum, auto
 from tinysns.client import results
 from tinysns.client._links.link import Link
 from tinysns.client._links.picker import Picker
-from tinysns.client._links.retry import Work, raise_if_final
+from tinysns.client._links.retry import Work, raise_if_final, raise_if_overloaded
 from tinysns.client._links.stream import Failure, OpenAgain
 from tinysns.client._links.timeline_stream import End, OpenTimeline
+from tinysns.client._links.timeout import sent_seconds
 from tinysns.client._reads.cursor import Cursor
 from tinysns.client.errors import Definite, UpgradeNeeded
 from tinysns.client.results import TimelinePost
 from tinysns.client.waits import Waiting
+from tinysns.runtime.limiter import Deadline
 from tinysns.runtime.tasks import start_task
 from tinysns.runtime.time_limit import TimeLimit
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
@@ -48,17 +51,27 @@ class Subscription:
     """The queue of one timeline. It opens at once, and its consumer must close it.
 
     `only`: choose from these masters. `token`: the user's.
+    `deadline`: for the first message. If it is finite, a master's refusal ends the timeline with TooLate.
     """
 
     _link: Link  # the last one that got the request
 
-    def __init__(self, picker: Picker, waiting: Waiting, cursor: Cursor, only: Sequence[str], token: str) -> None:
+    def __init__(
+        self,
+        picker: Picker,
+        waiting: Waiting,
+        cursor: Cursor,
+        only: Sequence[str],
+        token: str,
+        deadline: Deadline | None = None,
+    ) -> None:
         self.cursor = cursor
         self.state = State.MOVING
         self._picker = picker
         self._waiting = waiting
         self._only = only
         self._token = token
+        self._deadline = deadline  # None after the first message
         # Messages, with the position after which their posts are new. Decoded posts need up to ten times the memory.
         self._unread = deque[tuple[bytes, int]]()
         self._unread_bytes = 0
@@ -122,6 +135,7 @@ class Subscription:
     def on_message(self, timeline: OpenTimeline, raw: bytes, message: Posts) -> None:
         if self._is_first_message:
             self._is_first_message = False
+            self._deadline = None
             self._end_waiting()
             if self.cursor.request.deletions and not message.deletions_cursor:
                 sentence = f"{self._link.address} cannot report deletions; upgrade it to release 0.4.0"
@@ -159,6 +173,8 @@ class Subscription:
             self._on_link.close()
             if failure is not None:
                 raise_if_final(failure)
+                if sent_seconds(self._deadline) is not None:
+                    raise_if_overloaded(failure, self._link.address)
                 self._note_failure(failure)
             if self.cursor.is_at_end:
                 self._become_ended()
@@ -174,6 +190,7 @@ class Subscription:
         self._is_first_message = True
         self._has_caught_up = False
         self._picker.pool.note_timeline(link)
+        self.cursor.request.open_within_ms = math.ceil(1000 * (sent_seconds(self._deadline) or 0))
         opening = link.timeline(self.cursor.request, self._token, is_pinned=bool(self._only))
         timeline = self._on_link.enter_context(opening)
         timeline.receiver = self
@@ -211,6 +228,7 @@ async def batches_of(
     only: Sequence[str] = (),
     idle_seconds: float | None = None,
     token: str = "",
+    deadline: Deadline | None = None,
 ) -> AsyncGenerator[list[TimelinePost]]:
     """Yield posts in batches as they arrive.
 
@@ -218,9 +236,9 @@ async def batches_of(
     posts. `idle_seconds`: after those, yield an empty batch for each such time without posts.
 
     Raise Definite for an unknown user, and CursorAhead for a cursor that the cluster has not reached. The cause is the
-    master's error.
+    master's error. Subscription describes `deadline`.
     """
-    with closing(Subscription(picker, waiting, Cursor(request), only, token)) as subscription:
+    with closing(Subscription(picker, waiting, Cursor(request), only, token, deadline)) as subscription:
         while True:
             if (batch := subscription.take()) is not None:
                 yield batch

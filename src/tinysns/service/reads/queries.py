@@ -1,6 +1,11 @@
-"""Reads from this master's own state. After Queries.barrier, they are linearizable."""
+"""Reads from this master's own state. After Queries.barrier, they are linearizable.
+
+The queries of calls wait in one limiter for each lane (runtime/limiter.py). Timelines have their own two
+(timelines/read_queue.py), so neither kind of read can starve the other.
+"""
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Concatenate, ParamSpec, TypeVar
 
@@ -8,9 +13,11 @@ from google.protobuf.message import Message
 
 from tinysns.replication.interface import Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
+from tinysns.runtime.limiter import Deadline
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.counters import Counters
-from tinysns.service.reads.query_runner import Lane, QueryRunner
+from tinysns.service.reads.load import Load, place
+from tinysns.service.reads.query_runner import Lane, LongQuery, QueryRunner
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2
 
@@ -35,7 +42,9 @@ class Queries:
         self._lookups = lookups
         self._submitter = submitter
         self._counters = counters
-        self._runner = QueryRunner(lookups, lambda: submitter.is_state_free)
+        self.load = Load()
+        self._runner = QueryRunner(lookups, submitter, lambda: self.load.has_room)
+        self._limiters = {lane: self.load.new_limiter(lane) for lane in Lane}
         self._users = SingleFlight(lambda: self.run(_serialised_users))
 
     async def barrier(self) -> None:
@@ -43,21 +52,36 @@ class Queries:
         await self._submitter.read_barrier()
         self._counters.local_reads += 1
 
+    def refuses_new_call(self) -> bool:
+        """Return whether `run_until` would refuse a new call. Ask before the barrier, so that a refusal is cheap."""
+        return self._limiters[Lane.SHORT].refuses_new_read()
+
     async def serving(self) -> None:
         """Return once you can try `barrier` again. Raise NotServing if this master is stopping."""
         await self._submitter.serving()
 
     async def run(self, query: Callable[Concatenate[Lookups, P], T], *arguments: P.args, **options: P.kwargs) -> T:
         """Call a method of Lookups: `await reads.run(Lookups.newest, user, 20)`. It must not change its arguments."""
-        return await self._runner.run(partial(query, self._lookups, *arguments, **options))
+        return await self.run_until(None, query, *arguments, **options)
+
+    async def run_until(
+        self,
+        deadline: Deadline | None,
+        query: Callable[Concatenate[Lookups, P], T],
+        *arguments: P.args,
+        **options: P.kwargs,
+    ) -> T:
+        """Call a query for a caller that can be refused. Raise CallFailed if there are too many."""
+        with suppress(LongQuery):
+            async with place(self._limiters[Lane.SHORT], deadline):
+                return await self.run_in(Lane.SHORT, query, *arguments, **options)
+        async with place(self._limiters[Lane.LONG], deadline):
+            return await self.run_in(Lane.LONG, query, *arguments, **options)
 
     async def run_in(
         self, lane: Lane, query: Callable[Concatenate[Lookups, P], T], *arguments: P.args, **options: P.kwargs
     ) -> T:
-        """Call a query in one lane (query_runner.py). Lane.SHORT can raise LongQuery.
-
-        Use this if you hold something that short queries need, and release it before you wait for the long lane.
-        """
+        """Call a query in one lane (query_runner.py). Take a place first. Lane.SHORT can raise LongQuery."""
         return await self._runner.run(partial(query, self._lookups, *arguments, **options), lane)
 
     async def users(self) -> bytes | None:

@@ -1,22 +1,22 @@
 """Decide where a query runs, so that neither the event loop nor a short query waits for a long one.
 
-Nobody knows the cost of a query in advance. So a query tries three places in order. The first two can abandon it, and
-the next place then repeats it.
+Nobody knows the cost of a query in advance. So it starts in the *short lane*, which abandons it if it is *long*: if it
+takes more than MAX_SHORT_STEPS in SQLite. The *long lane* then repeats it, and finishes it. Steps also limit the rows
+that Python handles, and a slow disk or a busy machine adds none. They do not count the length of a text, so searches
+read only keys (storage/schema.py).
 
-1. The event loop, because a trip to a thread costs more than a usual query. The loop abandons a query that is *slow*:
-   it has read from the disk, or has passed a time limit. A read cannot be interrupted, so the loop waits for a few.
-2. The *short lane*: threads that wait for the disk in parallel. They abandon a query that is *long*: it takes more than
-   MAX_SHORT_STEPS in SQLite. Steps also limit the rows that Python handles. A slow disk or a busy machine adds none.
-3. The *long lane*, which finishes each query.
+The short lane uses the event loop, because a trip to a thread costs more than a usual query. These rules protect it:
 
-Two further rules protect the loop:
-
-- After a slow query, wherever it ran, all queries skip the loop for a multiple of its duration. So the loop waits for a
-  slow disk rarely, and never while threads keep reading from it.
+- The loop abandons a query that is *slow*: it has waited for the disk. A read cannot be interrupted, so the loop waits
+  for a few. Threads repeat that query, and wait for the disk in parallel.
+- After a slow query, all queries skip the loop for a multiple of its duration. So the loop waits for a slow disk
+  rarely, and never while threads keep reading from it. Time alone never makes a query slow: on a busy machine or in a
+  thread, all take longer, and they would keep each other off the loop.
 - The loop runs queries only for a part of each turn.
+- After some turns, queries *rest* while the loop has other work. gRPC needs several turns for each call or message.
+  Without rests, writes would wait behind a flood of reads. The flood would stay in gRPC, where nothing can refuse it.
 
-A query whose caller has left is dropped, even while it runs. So MAX_CALLS (rpc/server.py) and the queue of the
-timelines (read_queue.py) limit the queries that wait here.
+A query whose caller has left is dropped, even while it runs. The limiters of load.py limit the queries that wait here.
 """
 
 import asyncio
@@ -29,26 +29,28 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from enum import Enum, auto
-from functools import partial
 from typing import Any, TypeAlias, TypeVar
 
+from tinysns.replication.interface import Submitter
 from tinysns.rpc.failures import CallFailed
 from tinysns.storage.lookups import Lookups
 
 T = TypeVar("T")
 
-MAX_CPU_SECONDS = 0.005  # not the time that has passed: during a failover, every query waits for a processor
 MAX_SECONDS = 0.05  # for file systems whose reads the kernel does not count
 TURN_SECONDS = 0.002  # further queries start in the next turn of the loop
-THREADS_FACTOR = 50  # abandoned queries take a fiftieth of the loop's time at most
-MAX_SHORT_STEPS = 50_000  # of SQLite's virtual machine: a few milliseconds, or a page for about 1,000 follows
+REST_SECONDS = 0.02  # after running for so long, queries rest for up to as long
+_REST_STEP_SECONDS = 0.001  # the shortest timer of the loop
+_IDLE_CPU_SECONDS = 0.0001  # a loop without other work needs less in such a step
+THREADS_FACTOR = 50  # slow queries take a fiftieth of the loop's time at most
+_FACTOR_IN_THREADS = 5  # bridges the gaps between reads from the disk; queries take ten times as long in busy threads
+MAX_SHORT_STEPS = 50_000  # of SQLite's virtual machine: 5 to 10 ms, or a page for about 1,000 follows
 _MAX_THREADS_SECONDS = 60.0
-_UNCHECKED_SECONDS = 0.001  # a quicker query is never slow, which saves it the system calls
+_LOOK_SECONDS = 0.001  # between two looks at the cost of a query, each of which is a system call
 _CHECK_EVERY_STEPS = 100  # on the loop: a few look-ups
 _SHORT_CHECKS = 5  # within MAX_SHORT_STEPS; each check in a thread waits for the GIL
 _LONG_CHECK_EVERY_STEPS = 200_000
 _SHORT_THREADS = 4  # SQLite reads hold the GIL most of the time, so more threads would not be faster
-_LONG_THREADS = 1  # each further one competes with the loop for the GIL and the processors
 _THIS_THREAD = getattr(resource, "RUSAGE_THREAD", resource.RUSAGE_SELF)  # a Mac counts only for the process
 
 
@@ -63,8 +65,11 @@ class LongQuery(Exception):
     """The short lane has abandoned a query. Run it in the long lane."""
 
 
-class _Abandoned:
-    """The outcome of a query that the next place must run."""
+class _Abandoned(Enum):
+    """Why a query has no result."""
+
+    FOR_THREADS = auto()
+    FOR_LONG_LANE = auto()
 
 
 _Outcome: TypeAlias = T | CallFailed | _Abandoned
@@ -74,45 +79,53 @@ class _Cost:
     """What the calling thread has used since the creation of this object."""
 
     def __init__(self) -> None:
-        self.began, self._cpu_seconds, self._blocks = time.monotonic(), time.thread_time(), _blocks_read()
+        self.began, self._before = time.monotonic(), _usage()
+        self._next_look_at = self.began + _LOOK_SECONDS
+
+    def has_read(self) -> bool:
+        return _usage().ru_inblock > self._before.ru_inblock
 
     def is_slow(self) -> bool:
-        seconds = time.monotonic() - self.began
-        return seconds > _UNCHECKED_SECONDS and (
-            seconds > MAX_SECONDS
-            or _blocks_read() > self._blocks
-            or time.thread_time() - self._cpu_seconds > MAX_CPU_SECONDS
-        )
+        """Return whether the thread has waited for a disk. A wait for a processor is no sleep, so it does not count."""
+        now = time.monotonic()
+        if now < self._next_look_at:
+            return False
+        is_slow = self.has_read() or (now - self.began > MAX_SECONDS and _usage().ru_nvcsw > self._before.ru_nvcsw)
+        self._next_look_at = now if is_slow else now + _LOOK_SECONDS
+        return is_slow
 
 
 class QueryRunner:
-    """`is_state_free`: whether the loop can commit the applied entries without a wait, as each query must first."""
+    """`may_rest`: whether the master has room for the further calls that it accepts during a rest."""
 
-    def __init__(self, lookups: Lookups, is_state_free: Callable[[], bool]) -> None:
-        self._lookups, self._is_state_free = lookups, is_state_free
+    def __init__(self, lookups: Lookups, submitter: Submitter, may_rest: Callable[[], bool]) -> None:
+        self._lookups, self._submitter, self._may_rest = lookups, submitter, may_rest
         self._short_threads = ThreadPoolExecutor(_SHORT_THREADS, "sns-read")
-        self._long_threads = ThreadPoolExecutor(_LONG_THREADS, "sns-long-read")
+        # Each further thread would compete with the loop for the GIL and the processors.
+        self._long_thread = ThreadPoolExecutor(1, "sns-long-read")
         # Long queries wait here, because the queue of an executor keeps cancelled work until its turn.
-        self._long_places = asyncio.Semaphore(2 * _LONG_THREADS)
+        self._long_turn = asyncio.Lock()
         self._waiting = deque[tuple[Callable[[], Any], asyncio.Future[Any]]]()  # for the loop
         self._threads_until = 0.0
+        self._run_seconds = 0.0  # on the loop, since the last rest
+        self._ran_at = 0.0
         self._is_closed = False
 
-    async def run(self, query: Callable[[], T], lane: Lane | None = None) -> T:
-        """Call `query` in one read transaction. It may be called three times, so it must change nothing.
+    async def run(self, query: Callable[[], T], lane: Lane) -> T:
+        """Call `query` in one read transaction. It may be called twice, so it must change nothing.
 
-        `lane`: use only this one. Lane.SHORT can raise LongQuery.
+        Lane.SHORT can raise LongQuery.
         """
-        outcome: _Outcome[T] = _Abandoned()
-        if lane is not Lane.LONG:
-            if self._may_use_loop():
-                outcome = await self._queue_for_loop(query)
-            if isinstance(outcome, _Abandoned):
+        outcome: _Outcome[T]
+        if lane is Lane.LONG:
+            async with self._long_turn:
+                await self._submitter.make_way_for_checkpoint()
+                outcome = await self._call_in(self._long_thread, query, _LONG_CHECK_EVERY_STEPS, math.inf)
+        else:
+            outcome = await self._queue_for_loop(query) if self._may_use_loop() else _Abandoned.FOR_THREADS
+            if outcome is _Abandoned.FOR_THREADS:
                 steps = MAX_SHORT_STEPS // _SHORT_CHECKS
                 outcome = await self._call_in(self._short_threads, query, steps, _SHORT_CHECKS)
-        if lane is not Lane.SHORT and isinstance(outcome, _Abandoned):
-            async with self._long_places:
-                outcome = await self._call_in(self._long_threads, query, _LONG_CHECK_EVERY_STEPS, math.inf)
         if isinstance(outcome, _Abandoned):
             raise LongQuery
         if isinstance(outcome, CallFailed):
@@ -124,7 +137,7 @@ class QueryRunner:
         self._is_closed = True
         while self._waiting:
             self._waiting.pop()[1].cancel()
-        for threads in (self._short_threads, self._long_threads):
+        for threads in (self._short_threads, self._long_thread):
             threads.shutdown(wait=False, cancel_futures=True)
 
     async def _call_in(
@@ -136,17 +149,21 @@ class QueryRunner:
         checks = itertools.count(1)
         has_left = False
 
-        def must_end(_: _Cost) -> bool:
-            return has_left or next(checks) > max_checks
+        def call() -> _Outcome[T]:
+            cost = _Cost()
+            outcome = self._call(query, lambda: has_left or next(checks) > max_checks, check_every_steps)
+            if cost.has_read():
+                self._skip_loop(cost, _FACTOR_IN_THREADS)
+            return outcome
 
         try:
-            loop = asyncio.get_running_loop()
-            return await loop.run_in_executor(threads, self._call, query, must_end, check_every_steps)
+            return await asyncio.get_running_loop().run_in_executor(threads, call)
         finally:
             has_left = True
 
     def _may_use_loop(self) -> bool:
-        return time.monotonic() >= self._threads_until and self._is_state_free()
+        """Each query first commits the applied entries, and the loop must not wait for that."""
+        return time.monotonic() >= self._threads_until and self._submitter.is_state_free
 
     def _queue_for_loop(self, query: Callable[[], T]) -> "asyncio.Future[_Outcome[T]]":
         loop = asyncio.get_running_loop()
@@ -157,44 +174,70 @@ class QueryRunner:
         return result
 
     def _take_turn(self) -> None:
-        end = time.monotonic() + TURN_SECONDS
+        began = time.monotonic()
+        if began - self._ran_at > REST_SECONDS:
+            self._run_seconds = 0.0
+        if self._run_seconds > REST_SECONDS and self._may_rest():
+            self._run_seconds = 0.0
+            return self._rest(began + REST_SECONDS, -math.inf)
         while self._waiting:
             self._answer(*self._waiting.popleft())
-            if self._waiting and time.monotonic() >= end:
-                asyncio.get_running_loop().call_soon(self._take_turn)
-                return
+            if time.monotonic() >= began + TURN_SECONDS:
+                break
+        self._ran_at = time.monotonic()
+        self._run_seconds += self._ran_at - began
+        if self._waiting:
+            asyncio.get_running_loop().call_soon(self._take_turn)
+
+    def _rest(self, end: float, cpu_seconds_before: float) -> None:
+        """Take the next turn once the loop is idle, or at `end`."""
+        cpu_seconds = time.thread_time()
+        if cpu_seconds - cpu_seconds_before > _IDLE_CPU_SECONDS and time.monotonic() < end:
+            asyncio.get_running_loop().call_later(_REST_STEP_SECONDS, self._rest, end, cpu_seconds)
+        else:
+            self._take_turn()
 
     def _answer(self, query: Callable[[], T], result: "asyncio.Future[_Outcome[T]]") -> None:
         if result.cancelled():
             return
         try:
-            may_run = self._may_use_loop()
-            result.set_result(self._call(query, _Cost.is_slow, _CHECK_EVERY_STEPS) if may_run else _Abandoned())
+            result.set_result(self._call_here(query) if self._may_use_loop() else _Abandoned.FOR_THREADS)
         except Exception as e:  # the caller gets each error, as from a thread
             result.set_exception(e)
 
-    def _call(self, query: Callable[[], T], must_end: Callable[[_Cost], bool], check_every_steps: int) -> _Outcome[T]:
+    def _call_here(self, query: Callable[[], T]) -> _Outcome[T]:
+        cost, steps = _Cost(), 0
+
+        def must_end() -> bool:
+            nonlocal steps
+            steps += _CHECK_EVERY_STEPS
+            return steps > MAX_SHORT_STEPS or cost.is_slow()
+
+        outcome = self._call(query, must_end, _CHECK_EVERY_STEPS)
+        if cost.is_slow():
+            self._skip_loop(cost, THREADS_FACTOR)
+        return _Abandoned.FOR_LONG_LANE if isinstance(outcome, _Abandoned) and steps > MAX_SHORT_STEPS else outcome
+
+    def _call(self, query: Callable[[], T], must_end: Callable[[], bool], check_every_steps: int) -> _Outcome[T]:
         """Return expected errors, and raise the others: they close the connection of the view."""
-        cost = _Cost()
-        try:
-            with self._lookups.view() as view:
-                view.database.set_progress_handler(partial(must_end, cost), check_every_steps)
-                try:
-                    return query()
-                except CallFailed as e:
-                    return e
-                except sqlite3.OperationalError as e:
-                    if getattr(e, "sqlite_errorcode", 0) != sqlite3.SQLITE_INTERRUPT:
-                        raise
-                    return _Abandoned()
-                finally:
-                    view.database.set_progress_handler(None, 0)
-        finally:
-            if cost.is_slow():
-                now = time.monotonic()
-                until = now + min(THREADS_FACTOR * (now - cost.began), _MAX_THREADS_SECONDS)
-                self._threads_until = max(self._threads_until, until)  # a race of threads only shortens this time
+        with self._lookups.view() as view:
+            view.database.set_progress_handler(must_end, check_every_steps)
+            try:
+                return query()
+            except CallFailed as e:
+                return e
+            except sqlite3.OperationalError as e:
+                if getattr(e, "sqlite_errorcode", 0) != sqlite3.SQLITE_INTERRUPT:
+                    raise
+                return _Abandoned.FOR_THREADS
+            finally:
+                view.database.set_progress_handler(None, 0)
+
+    def _skip_loop(self, cost: _Cost, factor: float) -> None:
+        now = time.monotonic()
+        until = now + min(factor * (now - cost.began), _MAX_THREADS_SECONDS)
+        self._threads_until = max(self._threads_until, until)  # a race of threads only shortens this time
 
 
-def _blocks_read() -> int:
-    return resource.getrusage(_THIS_THREAD).ru_inblock
+def _usage() -> resource.struct_rusage:
+    return resource.getrusage(_THIS_THREAD)

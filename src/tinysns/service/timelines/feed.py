@@ -23,8 +23,10 @@ import grpc
 
 from tinysns.rpc.failures import CallFailed
 from tinysns.runtime.alarm import Alarm
+from tinysns.runtime.limiter import Deadline
 from tinysns.runtime.waker import Waker
 from tinysns.service.counters import Counters
+from tinysns.service.reads.load import MAX_RUNNING
 from tinysns.service.reads.queries import Queries
 from tinysns.service.timelines import read_queue
 from tinysns.service.timelines.hub import Hub
@@ -51,7 +53,7 @@ class Timelines:
 
     def __init__(self, hub: Hub, reads: Queries, counters: Counters) -> None:
         self.hub, self.reads, self.counters = hub, reads, counters
-        self.queue, self.waker = read_queue.ReadQueue(hub.budget), Waker()
+        self.queue, self.waker = read_queue.ReadQueue(hub.budget, reads.load), Waker()
         self.count = 0  # of the open timelines in all feeds
         self.beating = dict[Feed, bool]()  # the feeds with heartbeats, and whether this master counts their client
         self.cluster_clients: Callable[[], int] = lambda: 0
@@ -59,7 +61,7 @@ class Timelines:
     @contextmanager
     def feed(self, hold_seconds: float | None, *, may_refuse: bool = True) -> Iterator["Feed"]:
         """Return a feed, and close its timelines at the end of the block. Sources describes the parameters."""
-        turns = asyncio.Semaphore(read_queue.MAX_RUNNING)
+        turns = asyncio.Semaphore(MAX_RUNNING)
         size = MessageSize(asyncio.get_running_loop().time)
         feed = Feed(self, Sources(self.hub, self.reads, self.queue, turns, size, hold_seconds, may_refuse))
         try:
@@ -91,10 +93,15 @@ class Feed:
         self._sleep: asyncio.Future[None] | None = None  # on which `next` waits, until there is a reason to wake
         self._sending_bytes = 0  # the memory of the message that the stream is taking
 
-    def open(self, number: int, request: TimelineRequest, proof: bytes) -> None:
-        """Open a timeline, which includes all posts that were acknowledged before this call. Raise CallFailed."""
+    def open(self, number: int, request: TimelineRequest, proof: bytes, limit_seconds: float | None = None) -> None:
+        """Open a timeline, which includes all posts that were acknowledged before this call. Raise CallFailed.
+
+        `limit_seconds`: the deadline of its call. A live timeline without a time limit waits out an overload.
+        """
         self._check(request)
-        timeline = Timeline(self._sources, request, proof, partial(self._wake, number))
+        limit_seconds = request.open_within_ms / 1000 or limit_seconds
+        deadline = Deadline.after(limit_seconds) if request.until_now or limit_seconds is not None else None
+        timeline = Timeline(self._sources, request, proof, deadline, partial(self._wake, number))
         opened = self._open[number] = _Open(timeline, not request.until_now)
         if request.heartbeat_ms and not request.quiet and opened.is_live:
             opened.heartbeat_seconds = max(request.heartbeat_ms, _MIN_HEARTBEAT_MS) / 1000

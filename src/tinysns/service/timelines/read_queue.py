@@ -14,16 +14,14 @@ from contextlib import asynccontextmanager
 import grpc
 
 from tinysns.rpc.failures import CallFailed
+from tinysns.runtime.limiter import Deadline, Limiter
+from tinysns.service.reads.load import MAX_LONG_RUNNING, MAX_RUNNING, Load, place
 from tinysns.service.reads.queries import Queries
 from tinysns.service.reads.query_runner import Lane
 from tinysns.service.timelines.budget import Budget
 from tinysns.service.timelines.opening import Limits, Stretch, TimelinePage, read_page
 from tinysns.service.timelines.progress import Progress
 
-# Further queries wait, as do those of a stream with as many unsent pages. Each limit is twice the threads of its lane:
-# they stay busy, and other calls find a short queue there.
-MAX_RUNNING = 8
-MAX_LONG_RUNNING = 2
 MAX_WAITING = 2_000  # in each lane; a further new timeline fails with RESOURCE_EXHAUSTED and a time to return
 MAX_RETURN_SECONDS = 30.0  # further clients all get this time: those that never return must not delay the others
 # The stretches (opening.py) that timelines keep between their pages. Without room, each page looks up all follows.
@@ -35,8 +33,8 @@ _NEW_WEIGHT = 0.05  # of the newest query in the average
 class ReadQueue:
     """The queues of one master, and the memory that its timelines keep between two queries."""
 
-    def __init__(self, budget: Budget) -> None:
-        self.lanes = {Lane.SHORT: LaneQueue(budget, MAX_RUNNING), Lane.LONG: LaneQueue(budget, MAX_LONG_RUNNING)}
+    def __init__(self, budget: Budget, load: Load) -> None:
+        self.lanes = {lane: LaneQueue(budget, load.new_limiter(lane)) for lane in Lane}
         self._budget = budget
         self._kept_bytes = 0
 
@@ -88,38 +86,33 @@ class PageReader:
 class LaneQueue:
     """The queue for one lane."""
 
-    def __init__(self, budget: Budget, max_running: int) -> None:
+    def __init__(self, budget: Budget, limiter: Limiter) -> None:
         self._budget = budget
-        self._max_running = max_running
-        self._running = asyncio.Semaphore(max_running)
-        self._admitted = 0  # running and waiting
+        self._limiter = limiter
         self._query_seconds = 0.005  # a moving average, including the wait for its turn
         self._last_return_at = 0.0
 
     @asynccontextmanager
-    async def slot(self, *, may_refuse: bool = False) -> AsyncIterator[int]:
+    async def slot(self, deadline: Deadline | None = None, *, may_refuse: bool = False) -> AsyncIterator[int]:
         """Run the block after those that came earlier. Return the bytes of memory that its page may take.
 
+        `deadline`: raise CallFailed if the query is too late (runtime/limiter.py).
         `may_refuse`: raise CallFailed if the queue is full. Only for new timelines whose client can try again.
         """
         loop = asyncio.get_running_loop()
-        if may_refuse and self._admitted >= self._max_running + MAX_WAITING:
+        if may_refuse and len(self._limiter) >= self._limiter.places + MAX_WAITING:
             raise self._refusal(loop.time())
-        self._admitted += 1
-        try:
-            async with self._running:
-                began = loop.time()
-                max_bytes = self._budget.page_limit_bytes
-                with self._budget.holding(max_bytes):
-                    yield max_bytes
-                self._query_seconds += _NEW_WEIGHT * (loop.time() - began - self._query_seconds)
-        finally:
-            self._admitted -= 1
+        async with place(self._limiter, deadline):
+            began = loop.time()
+            max_bytes = self._budget.page_limit_bytes
+            with self._budget.holding(max_bytes):
+                yield max_bytes
+            self._query_seconds += _NEW_WEIGHT * (loop.time() - began - self._query_seconds)
 
     def _refusal(self, now: float) -> CallFailed:
-        gap_seconds = self._query_seconds / self._max_running
+        gap_seconds = self._query_seconds / self._limiter.places
         half_empty_at = now + gap_seconds * MAX_WAITING / 2
         self._last_return_at = min(max(self._last_return_at, half_empty_at) + gap_seconds, now + MAX_RETURN_SECONDS)
         seconds = self._last_return_at - now
-        sentence = f"{self._admitted} timelines are opening on this master; try again in {seconds:.1f} s"
+        sentence = f"{len(self._limiter)} timelines are opening on this master; try again in {seconds:.1f} s"
         return CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", sentence, seconds)

@@ -31,6 +31,7 @@ import grpc
 
 from tinysns.replication.interface import NotServing
 from tinysns.rpc.failures import CallFailed
+from tinysns.runtime.limiter import Deadline
 from tinysns.service.call_limits import time_limit
 from tinysns.service.reads.admission import check_cursor, check_token
 from tinysns.service.reads.queries import Queries
@@ -91,13 +92,21 @@ class Timeline:
 
     Call `pull` after each call of `on_news`. Send the result, and pull again while `has_news`. End with `close`.
 
-    `proof`: the SHA-256 of the client's token.
+    `proof`: the SHA-256 of the client's token. `deadline`: for its opening; None: an overload does not refuse it.
     """
 
-    def __init__(self, sources: Sources, request: TimelineRequest, proof: bytes, on_news: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        sources: Sources,
+        request: TimelineRequest,
+        proof: bytes,
+        deadline: Deadline | None,
+        on_news: Callable[[], None],
+    ) -> None:
         self._sources = sources
         self._request = request
         self._proof = proof
+        self._deadline = deadline
         self._subscription = sources.hub.open(request.user, wants_deletions(request), on_news)
         self._state = State.STARTING
         self._progress = Progress()
@@ -279,7 +288,9 @@ class Timeline:
         sources = self._sources
         is_new = self._state is State.STARTING
         progress = None if is_new else self._progress
-        async with sources.queue.lanes[lane].slot(may_refuse=is_new and sources.may_refuse) as max_bytes:
+        may_return_later = is_new and sources.may_refuse and not self._request.open_within_ms
+        slot = sources.queue.lanes[lane].slot(self._deadline if is_new else None, may_refuse=may_return_later)
+        async with slot as max_bytes:
             while True:
                 following = self._subscription.following
                 with_follows = not self._request.until_now and not following.known

@@ -25,17 +25,17 @@ _sym_db = _symbol_database.Default()
 from tinysns.wire.v1 import problem_pb2 as tinysns_dot_wire_dot_v1_dot_problem__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1ctinysns/wire/v1/master.proto\x12\ntinysns.v1\x1a\x1dtinysns/wire/v1/problem.proto\"f\n\x11\x46\x65tchStateRequest\x12\x12\n\ncluster_id\x18\x01 \x01(\t\x12\x16\n\x0e\x61t_least_index\x18\x02 \x01(\x04\x12\x0f\n\x07\x63opy_id\x18\x03 \x01(\t\x12\x14\n\x0coffset_bytes\x18\x04 \x01(\x04\"l\n\nStateChunk\x12\x15\n\rapplied_index\x18\x01 \x01(\x04\x12\x12\n\nsize_bytes\x18\x02 \x01(\x04\x12\x0c\n\x04\x64\x61ta\x18\x03 \x01(\x0c\x12\x0f\n\x07\x63opy_id\x18\x04 \x01(\t\x12\x14\n\x0coffset_bytes\x18\x05 \x01(\x04\"\x0f\n\rStatusRequest\"\xc8\x08\n\x0cMasterStatus\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\t\x12\x0c\n\x04node\x18\x03 \x01(\x04\x12\x12\n\ncluster_id\x18\x04 \x01(\t\x12\x13\n\x0bincarnation\x18\x05 \x01(\x04\x12\x0b\n\x03pid\x18\x06 \x01(\r\x12\x0f\n\x07serving\x18\x07 \x01(\x08\x12\x0f\n\x07problem\x18\x08 \x01(\t\x12\x1e\n\x04role\x18\t \x01(\x0e\x32\x10.tinysns.v1.Role\x12\x0e\n\x06leader\x18\n \x01(\x04\x12\x16\n\x0eleader_address\x18\x0b \x01(\t\x12\x0c\n\x04term\x18\x0c \x01(\x04\x12\x13\n\x0b\x66irst_index\x18\r \x01(\x04\x12\x12\n\nlast_index\x18\x0e \x01(\x04\x12\x14\n\x0c\x63ommit_index\x18\x0f \x01(\x04\x12\x15\n\rapplied_index\x18\x10 \x01(\x04\x12\r\n\x05users\x18\x11 \x01(\x04\x12\x17\n\x0fposts_delivered\x18\x12 \x01(\x04\x12\x14\n\x0copen_streams\x18\x13 \x01(\r\x12\x13\n\x0blocal_reads\x18\x14 \x01(\x04\x12\x18\n\x10\x66orwarded_writes\x18\x15 \x01(\x04\x12\x14\n\x0clocal_writes\x18\x16 \x01(\x04\x12\x1b\n\x13snapshots_installed\x18\x17 \x01(\x04\x12\x12\n\nfree_bytes\x18\x18 \x01(\x04\x12\x16\n\x0eresident_bytes\x18\x19 \x01(\x04\x12\x0f\n\x07release\x18\x1a \x01(\t\x12\r\n\x05\x66sync\x18\x1b \x01(\x08\x12\x17\n\x0fstarted_unix_ns\x18\x1c \x01(\x04\x12\x13\n\x0b\x66ree_inodes\x18\x1d \x01(\x04\x12\x0e\n\x06\x66syncs\x18\x1e \x01(\x04\x12\r\n\x05turns\x18\x1f \x01(\x04\x12\r\n\x05wakes\x18  \x01(\x04\x12\x16\n\x0epending_writes\x18! \x01(\x04\x12\x16\n\x0e\x66sync_usual_ms\x18\" \x01(\x01\x12\x11\n\tlog_bytes\x18# \x01(\x04\x12\x0e\n\x06voters\x18$ \x03(\x04\x12\x10\n\x08learners\x18% \x03(\x04\x12\x17\n\x0frouter_problems\x18& \x03(\t\x12\x16\n\x0eshort_of_space\x18\' \x01(\x08\x12\x17\n\x0fretention_posts\x18( \x01(\x04\x12\x15\n\rdeletes_posts\x18) \x01(\x08\x12\x0e\n\x06reader\x18* \x01(\x08\x12(\n\x06listed\x18+ \x03(\x0b\x32\x18.tinysns.v1.ListedMember\x12\x11\n\tnext_node\x18, \x01(\x04\x12\r\n\x05level\x18\x32 \x01(\r\x12\x15\n\rrelease_level\x18\x33 \x01(\r\x12\r\n\x05\x61side\x18\x34 \x01(\x08\x12\"\n\x05\x63\x61use\x18\x35 \x01(\x0b\x32\x13.tinysns.v1.Problem\x12*\n\rrouter_causes\x18\x36 \x03(\x0b\x32\x13.tinysns.v1.Problem\x12\'\n\nlink_cause\x18\x37 \x01(\x0b\x32\x13.tinysns.v1.Problem\":\n\x0cListedMember\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\x04\x12\x0e\n\x06reader\x18\x03 \x01(\x08\"\x0f\n\rDigestRequest\"4\n\x0bStateDigest\x12\x15\n\rapplied_index\x18\x01 \x01(\x04\x12\x0e\n\x06sha256\x18\x02 \x01(\t\"\x1b\n\x19TransferLeadershipRequest\"7\n\x17TransferLeadershipReply\x12\x0e\n\x06leader\x18\x01 \x01(\x04\x12\x0c\n\x04term\x18\x02 \x01(\x04\"C\n\x13\x43hangeMemberRequest\x12\x0c\n\x04node\x18\x01 \x01(\x04\x12\x1e\n\x04part\x18\x02 \x01(\x0e\x32\x10.tinysns.v1.Part\"5\n\x11\x43hangeMemberReply\x12\x0e\n\x06voters\x18\x01 \x03(\x04\x12\x10\n\x08learners\x18\x02 \x03(\x04\"\x13\n\x11RaiseLevelRequest\"\x11\n\x0fRaiseLevelReply\"!\n\nLogRequest\x12\x13\n\x0b\x61\x66ter_index\x18\x01 \x01(\x04\"H\n\x07LogPage\x12)\n\x07\x65ntries\x18\x01 \x03(\x0b\x32\x18.tinysns.v1.EntrySummary\x12\x12\n\nlast_index\x18\x02 \x01(\x04\"\x88\x01\n\x0c\x45ntrySummary\x12\r\n\x05index\x18\x01 \x01(\x04\x12\x0c\n\x04term\x18\x02 \x01(\x04\x12\x11\n\tcommitted\x18\x03 \x01(\x08\x12\x0c\n\x04kind\x18\x04 \x01(\t\x12\x13\n\x0bmore_writes\x18\x05 \x01(\r\x12\x12\n\nwrite_hash\x18\x06 \x01(\x07\x12\x11\n\ttext_hash\x18\x07 \x01(\x07*B\n\x04Role\x12\x0c\n\x08\x46OLLOWER\x10\x00\x12\x11\n\rPRE_CANDIDATE\x10\x01\x12\r\n\tCANDIDATE\x10\x02\x12\n\n\x06LEADER\x10\x03*(\n\x04Part\x12\x08\n\x04NONE\x10\x00\x12\x0b\n\x07LEARNER\x10\x01\x12\t\n\x05VOTER\x10\x02\x32\x85\x04\n\x06Master\x12\x45\n\nFetchState\x12\x1d.tinysns.v1.FetchStateRequest\x1a\x16.tinysns.v1.StateChunk0\x01\x12@\n\tGetStatus\x12\x19.tinysns.v1.StatusRequest\x1a\x18.tinysns.v1.MasterStatus\x12?\n\tGetDigest\x12\x19.tinysns.v1.DigestRequest\x1a\x17.tinysns.v1.StateDigest\x12`\n\x12TransferLeadership\x12%.tinysns.v1.TransferLeadershipRequest\x1a#.tinysns.v1.TransferLeadershipReply\x12N\n\x0c\x43hangeMember\x12\x1f.tinysns.v1.ChangeMemberRequest\x1a\x1d.tinysns.v1.ChangeMemberReply\x12H\n\nRaiseLevel\x12\x1d.tinysns.v1.RaiseLevelRequest\x1a\x1b.tinysns.v1.RaiseLevelReply\x12\x35\n\x06GetLog\x12\x16.tinysns.v1.LogRequest\x1a\x13.tinysns.v1.LogPageb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1ctinysns/wire/v1/master.proto\x12\ntinysns.v1\x1a\x1dtinysns/wire/v1/problem.proto\"f\n\x11\x46\x65tchStateRequest\x12\x12\n\ncluster_id\x18\x01 \x01(\t\x12\x16\n\x0e\x61t_least_index\x18\x02 \x01(\x04\x12\x0f\n\x07\x63opy_id\x18\x03 \x01(\t\x12\x14\n\x0coffset_bytes\x18\x04 \x01(\x04\"l\n\nStateChunk\x12\x15\n\rapplied_index\x18\x01 \x01(\x04\x12\x12\n\nsize_bytes\x18\x02 \x01(\x04\x12\x0c\n\x04\x64\x61ta\x18\x03 \x01(\x0c\x12\x0f\n\x07\x63opy_id\x18\x04 \x01(\t\x12\x14\n\x0coffset_bytes\x18\x05 \x01(\x04\"\x0f\n\rStatusRequest\"\xf1\x08\n\x0cMasterStatus\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x02 \x01(\t\x12\x0c\n\x04node\x18\x03 \x01(\x04\x12\x12\n\ncluster_id\x18\x04 \x01(\t\x12\x13\n\x0bincarnation\x18\x05 \x01(\x04\x12\x0b\n\x03pid\x18\x06 \x01(\r\x12\x0f\n\x07serving\x18\x07 \x01(\x08\x12\x0f\n\x07problem\x18\x08 \x01(\t\x12\x1e\n\x04role\x18\t \x01(\x0e\x32\x10.tinysns.v1.Role\x12\x0e\n\x06leader\x18\n \x01(\x04\x12\x16\n\x0eleader_address\x18\x0b \x01(\t\x12\x0c\n\x04term\x18\x0c \x01(\x04\x12\x13\n\x0b\x66irst_index\x18\r \x01(\x04\x12\x12\n\nlast_index\x18\x0e \x01(\x04\x12\x14\n\x0c\x63ommit_index\x18\x0f \x01(\x04\x12\x15\n\rapplied_index\x18\x10 \x01(\x04\x12\r\n\x05users\x18\x11 \x01(\x04\x12\x17\n\x0fposts_delivered\x18\x12 \x01(\x04\x12\x14\n\x0copen_streams\x18\x13 \x01(\r\x12\x13\n\x0blocal_reads\x18\x14 \x01(\x04\x12\x18\n\x10\x66orwarded_writes\x18\x15 \x01(\x04\x12\x14\n\x0clocal_writes\x18\x16 \x01(\x04\x12\x1b\n\x13snapshots_installed\x18\x17 \x01(\x04\x12\x12\n\nfree_bytes\x18\x18 \x01(\x04\x12\x16\n\x0eresident_bytes\x18\x19 \x01(\x04\x12\x0f\n\x07release\x18\x1a \x01(\t\x12\r\n\x05\x66sync\x18\x1b \x01(\x08\x12\x17\n\x0fstarted_unix_ns\x18\x1c \x01(\x04\x12\x13\n\x0b\x66ree_inodes\x18\x1d \x01(\x04\x12\x0e\n\x06\x66syncs\x18\x1e \x01(\x04\x12\r\n\x05turns\x18\x1f \x01(\x04\x12\r\n\x05wakes\x18  \x01(\x04\x12\x16\n\x0epending_writes\x18! \x01(\x04\x12\x16\n\x0e\x66sync_usual_ms\x18\" \x01(\x01\x12\x11\n\tlog_bytes\x18# \x01(\x04\x12\x0e\n\x06voters\x18$ \x03(\x04\x12\x10\n\x08learners\x18% \x03(\x04\x12\x17\n\x0frouter_problems\x18& \x03(\t\x12\x16\n\x0eshort_of_space\x18\' \x01(\x08\x12\x17\n\x0fretention_posts\x18( \x01(\x04\x12\x15\n\rdeletes_posts\x18) \x01(\x08\x12\x0e\n\x06reader\x18* \x01(\x08\x12(\n\x06listed\x18+ \x03(\x0b\x32\x18.tinysns.v1.ListedMember\x12\x11\n\tnext_node\x18, \x01(\x04\x12\r\n\x05level\x18\x32 \x01(\r\x12\x15\n\rrelease_level\x18\x33 \x01(\r\x12\r\n\x05\x61side\x18\x34 \x01(\x08\x12\"\n\x05\x63\x61use\x18\x35 \x01(\x0b\x32\x13.tinysns.v1.Problem\x12*\n\rrouter_causes\x18\x36 \x03(\x0b\x32\x13.tinysns.v1.Problem\x12\'\n\nlink_cause\x18\x37 \x01(\x0b\x32\x13.tinysns.v1.Problem\x12\'\n\nload_cause\x18\x38 \x01(\x0b\x32\x13.tinysns.v1.Problem\":\n\x0cListedMember\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\x04\x12\x0e\n\x06reader\x18\x03 \x01(\x08\"\x0f\n\rDigestRequest\"4\n\x0bStateDigest\x12\x15\n\rapplied_index\x18\x01 \x01(\x04\x12\x0e\n\x06sha256\x18\x02 \x01(\t\"\x1b\n\x19TransferLeadershipRequest\"7\n\x17TransferLeadershipReply\x12\x0e\n\x06leader\x18\x01 \x01(\x04\x12\x0c\n\x04term\x18\x02 \x01(\x04\"C\n\x13\x43hangeMemberRequest\x12\x0c\n\x04node\x18\x01 \x01(\x04\x12\x1e\n\x04part\x18\x02 \x01(\x0e\x32\x10.tinysns.v1.Part\"5\n\x11\x43hangeMemberReply\x12\x0e\n\x06voters\x18\x01 \x03(\x04\x12\x10\n\x08learners\x18\x02 \x03(\x04\"\x13\n\x11RaiseLevelRequest\"\x11\n\x0fRaiseLevelReply\"!\n\nLogRequest\x12\x13\n\x0b\x61\x66ter_index\x18\x01 \x01(\x04\"H\n\x07LogPage\x12)\n\x07\x65ntries\x18\x01 \x03(\x0b\x32\x18.tinysns.v1.EntrySummary\x12\x12\n\nlast_index\x18\x02 \x01(\x04\"\x88\x01\n\x0c\x45ntrySummary\x12\r\n\x05index\x18\x01 \x01(\x04\x12\x0c\n\x04term\x18\x02 \x01(\x04\x12\x11\n\tcommitted\x18\x03 \x01(\x08\x12\x0c\n\x04kind\x18\x04 \x01(\t\x12\x13\n\x0bmore_writes\x18\x05 \x01(\r\x12\x12\n\nwrite_hash\x18\x06 \x01(\x07\x12\x11\n\ttext_hash\x18\x07 \x01(\x07*B\n\x04Role\x12\x0c\n\x08\x46OLLOWER\x10\x00\x12\x11\n\rPRE_CANDIDATE\x10\x01\x12\r\n\tCANDIDATE\x10\x02\x12\n\n\x06LEADER\x10\x03*(\n\x04Part\x12\x08\n\x04NONE\x10\x00\x12\x0b\n\x07LEARNER\x10\x01\x12\t\n\x05VOTER\x10\x02\x32\x85\x04\n\x06Master\x12\x45\n\nFetchState\x12\x1d.tinysns.v1.FetchStateRequest\x1a\x16.tinysns.v1.StateChunk0\x01\x12@\n\tGetStatus\x12\x19.tinysns.v1.StatusRequest\x1a\x18.tinysns.v1.MasterStatus\x12?\n\tGetDigest\x12\x19.tinysns.v1.DigestRequest\x1a\x17.tinysns.v1.StateDigest\x12`\n\x12TransferLeadership\x12%.tinysns.v1.TransferLeadershipRequest\x1a#.tinysns.v1.TransferLeadershipReply\x12N\n\x0c\x43hangeMember\x12\x1f.tinysns.v1.ChangeMemberRequest\x1a\x1d.tinysns.v1.ChangeMemberReply\x12H\n\nRaiseLevel\x12\x1d.tinysns.v1.RaiseLevelRequest\x1a\x1b.tinysns.v1.RaiseLevelReply\x12\x35\n\x06GetLog\x12\x16.tinysns.v1.LogRequest\x1a\x13.tinysns.v1.LogPageb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'tinysns.wire.v1.master_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_ROLE']._serialized_start=2034
-  _globals['_ROLE']._serialized_end=2100
-  _globals['_PART']._serialized_start=2102
-  _globals['_PART']._serialized_end=2142
+  _globals['_ROLE']._serialized_start=2075
+  _globals['_ROLE']._serialized_end=2141
+  _globals['_PART']._serialized_start=2143
+  _globals['_PART']._serialized_end=2183
   _globals['_FETCHSTATEREQUEST']._serialized_start=75
   _globals['_FETCHSTATEREQUEST']._serialized_end=177
   _globals['_STATECHUNK']._serialized_start=179
@@ -43,31 +43,31 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_STATUSREQUEST']._serialized_start=289
   _globals['_STATUSREQUEST']._serialized_end=304
   _globals['_MASTERSTATUS']._serialized_start=307
-  _globals['_MASTERSTATUS']._serialized_end=1403
-  _globals['_LISTEDMEMBER']._serialized_start=1405
-  _globals['_LISTEDMEMBER']._serialized_end=1463
-  _globals['_DIGESTREQUEST']._serialized_start=1465
-  _globals['_DIGESTREQUEST']._serialized_end=1480
-  _globals['_STATEDIGEST']._serialized_start=1482
-  _globals['_STATEDIGEST']._serialized_end=1534
-  _globals['_TRANSFERLEADERSHIPREQUEST']._serialized_start=1536
-  _globals['_TRANSFERLEADERSHIPREQUEST']._serialized_end=1563
-  _globals['_TRANSFERLEADERSHIPREPLY']._serialized_start=1565
-  _globals['_TRANSFERLEADERSHIPREPLY']._serialized_end=1620
-  _globals['_CHANGEMEMBERREQUEST']._serialized_start=1622
-  _globals['_CHANGEMEMBERREQUEST']._serialized_end=1689
-  _globals['_CHANGEMEMBERREPLY']._serialized_start=1691
-  _globals['_CHANGEMEMBERREPLY']._serialized_end=1744
-  _globals['_RAISELEVELREQUEST']._serialized_start=1746
-  _globals['_RAISELEVELREQUEST']._serialized_end=1765
-  _globals['_RAISELEVELREPLY']._serialized_start=1767
-  _globals['_RAISELEVELREPLY']._serialized_end=1784
-  _globals['_LOGREQUEST']._serialized_start=1786
-  _globals['_LOGREQUEST']._serialized_end=1819
-  _globals['_LOGPAGE']._serialized_start=1821
-  _globals['_LOGPAGE']._serialized_end=1893
-  _globals['_ENTRYSUMMARY']._serialized_start=1896
-  _globals['_ENTRYSUMMARY']._serialized_end=2032
-  _globals['_MASTER']._serialized_start=2145
-  _globals['_MASTER']._serialized_end=2662
+  _globals['_MASTERSTATUS']._serialized_end=1444
+  _globals['_LISTEDMEMBER']._serialized_start=1446
+  _globals['_LISTEDMEMBER']._serialized_end=1504
+  _globals['_DIGESTREQUEST']._serialized_start=1506
+  _globals['_DIGESTREQUEST']._serialized_end=1521
+  _globals['_STATEDIGEST']._serialized_start=1523
+  _globals['_STATEDIGEST']._serialized_end=1575
+  _globals['_TRANSFERLEADERSHIPREQUEST']._serialized_start=1577
+  _globals['_TRANSFERLEADERSHIPREQUEST']._serialized_end=1604
+  _globals['_TRANSFERLEADERSHIPREPLY']._serialized_start=1606
+  _globals['_TRANSFERLEADERSHIPREPLY']._serialized_end=1661
+  _globals['_CHANGEMEMBERREQUEST']._serialized_start=1663
+  _globals['_CHANGEMEMBERREQUEST']._serialized_end=1730
+  _globals['_CHANGEMEMBERREPLY']._serialized_start=1732
+  _globals['_CHANGEMEMBERREPLY']._serialized_end=1785
+  _globals['_RAISELEVELREQUEST']._serialized_start=1787
+  _globals['_RAISELEVELREQUEST']._serialized_end=1806
+  _globals['_RAISELEVELREPLY']._serialized_start=1808
+  _globals['_RAISELEVELREPLY']._serialized_end=1825
+  _globals['_LOGREQUEST']._serialized_start=1827
+  _globals['_LOGREQUEST']._serialized_end=1860
+  _globals['_LOGPAGE']._serialized_start=1862
+  _globals['_LOGPAGE']._serialized_end=1934
+  _globals['_ENTRYSUMMARY']._serialized_start=1937
+  _globals['_ENTRYSUMMARY']._serialized_end=2073
+  _globals['_MASTER']._serialized_start=2186
+  _globals['_MASTER']._serialized_end=2703
 # @@protoc_insertion_point(module_scope)

@@ -137,7 +137,7 @@ class Answers(_message.Message):
     def __init__(self, answers: _Optional[_Iterable[_Union[Answer, _Mapping]]] = ...) -> None: ...
 
 class TimelineRequest(_message.Message):
-    __slots__ = ("user", "after_position", "heartbeat_ms", "until_now", "newest", "backlog", "quiet", "token", "deletions", "deletions_cursor")
+    __slots__ = ("user", "after_position", "heartbeat_ms", "until_now", "newest", "backlog", "quiet", "token", "deletions", "deletions_cursor", "open_within_ms")
     USER_FIELD_NUMBER: _ClassVar[int]
     AFTER_POSITION_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
@@ -148,6 +148,7 @@ class TimelineRequest(_message.Message):
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     DELETIONS_FIELD_NUMBER: _ClassVar[int]
     DELETIONS_CURSOR_FIELD_NUMBER: _ClassVar[int]
+    OPEN_WITHIN_MS_FIELD_NUMBER: _ClassVar[int]
     user: str
     after_position: int
     heartbeat_ms: int
@@ -158,7 +159,8 @@ class TimelineRequest(_message.Message):
     token: str
     deletions: bool
     deletions_cursor: int
-    def __init__(self, user: _Optional[str] = ..., after_position: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., until_now: _Optional[bool] = ..., newest: _Optional[int] = ..., backlog: _Optional[bool] = ..., quiet: _Optional[bool] = ..., token: _Optional[str] = ..., deletions: _Optional[bool] = ..., deletions_cursor: _Optional[int] = ...) -> None: ...
+    open_within_ms: int
+    def __init__(self, user: _Optional[str] = ..., after_position: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., until_now: _Optional[bool] = ..., newest: _Optional[int] = ..., backlog: _Optional[bool] = ..., quiet: _Optional[bool] = ..., token: _Optional[str] = ..., deletions: _Optional[bool] = ..., deletions_cursor: _Optional[int] = ..., open_within_ms: _Optional[int] = ...) -> None: ...
 
 class TimelinePost(_message.Message):
     __slots__ = ("position", "author", "text", "time_unix_ns")

@@ -1,0 +1,95 @@
+"""A client keeps few reads in flight, sends their deadline, and does not repeat those that a master has refused."""
+
+import asyncio
+import math
+from dataclasses import replace
+
+import pytest
+
+from tests.client.conftest import PATIENT
+from tests.client.double import Cluster
+from tests.waiting import fast_forward, until
+from tinysns.client import Client, Limits, Reason, Session, Unreachable
+from tinysns.client._links.places import MAX_READS
+from tinysns.client._links.timeout import Timeout
+
+pytestmark = pytest.mark.usefixtures("session")
+
+WITH_DEADLINE = {"list": lambda client: client.list("ada"), "history": lambda client: client.history("ada")}
+READS = WITH_DEADLINE | {"opening": lambda client: client.timeline("ada").open()}
+
+
+@pytest.fixture
+def limits(monkeypatch: pytest.MonkeyPatch) -> Limits:
+    monkeypatch.setattr(Timeout, "calls_on_line", 0)  # on a busy machine, loopback looks like a long line
+    return PATIENT
+
+
+def received(cluster: Cluster) -> int:
+    return sum(master.lists + master.timelines for master in cluster.masters)
+
+
+@pytest.mark.parametrize("kind", READS)
+async def test_a_burst_has_few_reads_in_flight_and_gets_all_answers(
+    cluster: Cluster, client: Client, session: Session, kind: str
+) -> None:
+    cluster.takes_reads.clear()
+    reads = asyncio.gather(*(READS[kind](client) for _ in range(3 * MAX_READS)))
+    await until(lambda: received(cluster) >= MAX_READS)
+    await session.post("ada", "writes do not wait")
+    assert received(cluster) == MAX_READS
+    cluster.takes_reads.set()
+    await reads
+    assert received(cluster) == 3 * MAX_READS
+
+
+@pytest.mark.parametrize("kind", WITH_DEADLINE)
+async def test_a_refused_read_had_its_deadline_and_fails_without_a_retry(
+    cluster: Cluster, client: Client, kind: str
+) -> None:
+    cluster.reads_to_refuse = 1
+    with pytest.raises(Unreachable, match="the masters are overloaded") as refused:
+        await READS[kind](client)
+    assert (refused.value.definite, refused.value.reason) == (True, Reason.UNAVAILABLE)
+    (seconds,) = cluster.read_deadlines
+    assert 0 < seconds <= PATIENT.deadline_seconds + 2  # gRPC rounds up
+
+
+@pytest.mark.parametrize("kind", READS)
+async def test_a_client_without_a_time_limit_repeats_a_refused_read(cluster: Cluster, kind: str) -> None:
+    cluster.reads_to_refuse = 1
+    async with Client(cluster.router_addresses, limits=replace(PATIENT, deadline_seconds=math.inf)) as client:
+        await READS[kind](client)
+    assert cluster.read_deadlines == [None, None]
+
+
+async def test_refusals_lower_the_reads_in_flight_and_answers_raise_them(
+    cluster: Cluster, client: Client, session: Session
+) -> None:
+    async def in_flight(at_least: int) -> int:
+        cluster.takes_reads.clear()
+        before, reads = received(cluster), asyncio.gather(*(client.list("ada") for _ in range(MAX_READS)))
+        await until(lambda: received(cluster) >= before + at_least)
+        await session.post("ada", "a round trip")
+        count = received(cluster) - before
+        cluster.takes_reads.set()
+        await reads
+        return count
+
+    cluster.reads_to_refuse = 3
+    await asyncio.gather(*(client.list("ada") for _ in range(3)), return_exceptions=True)
+    assert await in_flight(MAX_READS // 8) == MAX_READS // 8
+    assert await in_flight(MAX_READS) == MAX_READS
+
+
+@pytest.mark.parametrize("is_outage", [False, True])
+async def test_only_an_overload_is_called_so(cluster: Cluster, client: Client, is_outage: bool) -> None:
+    cluster.takes_reads.clear()
+    if is_outage:
+        await cluster.kill_masters()
+        await until(lambda: not client.connected)
+    reads = asyncio.gather(*(client.list("ada") for _ in range(2 * MAX_READS)), return_exceptions=True)
+    await until(lambda: is_outage or received(cluster) == MAX_READS)
+    await fast_forward(reads.done, PATIENT.deadline_seconds + 10)
+    assert all(isinstance(error, Unreachable) for error in reads.result())
+    assert any("overloaded" in str(error) for error in reads.result()) != is_outage

@@ -1,0 +1,78 @@
+"""Under a real overload, reads get answers or a clear refusal, operators see it, and a failover loses nothing."""
+
+import asyncio
+import itertools
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+
+from chaos.hosts.local_inventory import inventory_of
+from chaos.hosts.status import observe
+from tests.integration.conftest import CLUSTER
+from tinysns.cli import causes
+from tinysns.client import Unreachable
+from tinysns.domain.problems import Code
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
+from tinysns.operators.health import findings_of
+
+pytestmark = pytest.mark.cluster
+
+AUTHORS = [f"author{n}" for n in range(700)]
+BURST = 100  # pages in each 50 ms, which is more than three fast masters can answer
+LIMITS = replace(HOWEVER_SLOW, deadline_seconds=0.5, try_seconds=60.0)
+
+
+async def test_an_overload_is_reported_and_survives_the_kill_of_the_leader(
+    make_service: Callable[..., LocalCluster],
+) -> None:
+    service = make_service(**CLUSTER)
+    service.start()
+    await service.ready()
+    outcomes, posted = Counter[str](), []
+
+    async def read() -> None:
+        try:
+            await crowd.timeline_page("bob")
+            outcomes["answered"] += 1
+        except Unreachable as e:
+            outcomes["overloaded" if "overloaded" in str(e) else "late"] += 1
+
+    async def flood() -> None:
+        async with asyncio.TaskGroup() as reads:
+            while True:
+                for _ in range(BURST):
+                    reads.create_task(read())
+                await asyncio.sleep(0.05)
+
+    async def is_reported() -> bool:
+        posted.append(str(len(posted)))
+        await client.user(AUTHORS[0]).post(posted[-1])
+        status = await observe(inventory_of(service))
+        if [finding.problem.code for finding in findings_of(status)] != [Code.OVERLOADED]:
+            return False
+        assert not status.obstacles()
+        found = itertools.chain(*(causes.of_master(master, status) for master in status.masters))
+        assert {cause.code for cause in found} == {Code.OVERLOADED}
+        return min(outcomes["answered"], outcomes["overloaded"]) > 0
+
+    async def is_healthy() -> bool:
+        return not (await observe(inventory_of(service))).problems()
+
+    async with service.client() as client, service.client(LIMITS) as crowd:
+        session = client.session()
+        await asyncio.gather(*map(session.login, ["bob", *AUTHORS]))
+        await asyncio.gather(*(session.follow("bob", author) for author in AUTHORS))
+        async with client.timeline("bob") as timeline:
+            flooding = asyncio.create_task(flood())
+            try:
+                await until(is_reported, "the status shows the overload", 120)
+                service.kill_master(await service.leader())
+                outcomes.clear()
+                await until(is_reported, "the status shows the overload after a failover", 120)
+            finally:
+                flooding.cancel()
+                await asyncio.wait([flooding])
+            assert [(await timeline.get(60)).text for _ in posted] == posted
+        await until(is_healthy, "the overload has ended")
