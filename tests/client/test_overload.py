@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from tests.client.conftest import PATIENT
-from tests.client.double import Cluster
+from tests.client.conftest import PATIENT, SOON_SECONDS
+from tests.client.double import NOWHERE, Cluster
 from tests.waiting import fast_forward, until
-from tinysns.client import Client, Limits, Reason, Session, Unreachable
+from tinysns.client import Client, Definite, Limits, Reason, Session, Unreachable
 from tinysns.client._links.places import MAX_READS
 from tinysns.client._links.timeout import Timeout
 
@@ -82,13 +82,38 @@ async def test_refusals_lower_the_reads_in_flight_and_answers_raise_them(
     assert await in_flight(MAX_READS) == MAX_READS
 
 
-@pytest.mark.parametrize("is_outage", [False, True])
-async def test_only_an_overload_is_called_so(cluster: Cluster, client: Client, is_outage: bool) -> None:
+@pytest.mark.parametrize("kind", READS)
+async def test_closing_the_client_ends_the_waiting_reads_definitely(
+    cluster: Cluster, client: Client, kind: str
+) -> None:
     cluster.takes_reads.clear()
-    if is_outage:
+    reads = asyncio.gather(*(READS[kind](client) for _ in range(3 * MAX_READS)), return_exceptions=True)
+    await until(lambda: received(cluster) == MAX_READS)
+    await client.close()
+    assert {type(error) for error in await reads} == {Definite}
+
+
+async def test_closing_a_timeline_ends_its_wait_for_a_place(cluster: Cluster, client: Client) -> None:
+    cluster.takes_reads.clear()
+    timelines = [client.timeline("ada") for _ in range(MAX_READS + 1)]
+    *others, last = [asyncio.create_task(timeline.open()) for timeline in timelines]
+    await until(lambda: received(cluster) == MAX_READS)
+    timelines[-1].close()
+    with pytest.raises(Definite, match="closed"):
+        await asyncio.wait_for(last, SOON_SECONDS)
+    cluster.takes_reads.set()
+    await asyncio.gather(*others)
+
+
+@pytest.mark.parametrize("down", ["no master", "all masters", "the chosen master"])
+async def test_only_an_overload_is_called_so(cluster: Cluster, client: Client, down: str) -> None:
+    cluster.takes_reads.clear()
+    is_outage, only = down != "no master", [NOWHERE] if down == "the chosen master" else []
+    if down == "all masters":
         await cluster.kill_masters()
         await until(lambda: not client.connected)
-    reads = asyncio.gather(*(client.list("ada") for _ in range(2 * MAX_READS)), return_exceptions=True)
+    reads = asyncio.gather(*(client.history("ada", only=only) for _ in range(2 * MAX_READS)), return_exceptions=True)
+    await asyncio.sleep(0)
     await until(lambda: is_outage or received(cluster) == MAX_READS)
     await fast_forward(reads.done, PATIENT.deadline_seconds + 10)
     assert all(isinstance(error, Unreachable) for error in reads.result())

@@ -21,7 +21,7 @@ pytestmark = pytest.mark.cluster
 
 AUTHORS = [f"author{n}" for n in range(700)]
 BURST = 100  # pages in each 50 ms, which is more than three fast masters can answer
-LIMITS = replace(HOWEVER_SLOW, deadline_seconds=0.5, try_seconds=60.0)
+LIMITS = replace(HOWEVER_SLOW, deadline_seconds=2.0, try_seconds=60.0)
 
 
 async def test_an_overload_is_reported_and_survives_the_kill_of_the_leader(

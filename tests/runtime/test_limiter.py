@@ -45,11 +45,14 @@ class World:
                     if answered in [*self._at_server][PLACES:]:
                         self._at_server.remove(answered)
                     raise
-            self.answers.append((self.now, self.now - began))
         except TooLate:
             self.refusals += 1
-        if again:
-            self.call(again=True)
+            return False
+        finally:
+            if again and not asyncio.current_task().cancelling():
+                self.call(again=True)
+        self.answers.append((self.now, self.now - began))
+        return True
 
     async def run(self, seconds, load=0.0, **options):
         for tick in range(round(seconds * CAPACITY)):
@@ -75,11 +78,12 @@ def world(monkeypatch):
     return world
 
 
-async def test_a_burst_that_fits_its_time_limit_loses_no_read_beside_other_callers(world):
-    for _ in range(9 * CAPACITY):
-        world.call()
-    await world.run(15, load=0.2)
-    assert (world.refusals, world.timeouts, world.overloads) == (0, 0, [])
+@pytest.mark.parametrize("others", [{}, {"limit": 1}, {"limit": 1, "tells_deadline": False}], ids=str)
+async def test_a_burst_that_fits_its_time_limit_loses_no_read_beside_other_callers(world, others):
+    burst = [world.call() for _ in range(9 * CAPACITY)]
+    await world.run(15, load=0.2, **others)
+    assert all(task.result() for task in burst)
+    assert not world.overloads
 
 
 async def test_a_burst_that_does_not_fit_gets_what_it_can_and_is_no_overload(world):
@@ -105,10 +109,21 @@ async def test_an_overload_gets_quick_answers_at_full_rate_and_ends_with_its_cau
     assert world.limiter.overload.is_on
     assert len(waits) > 0.9 * 5 * CAPACITY
     assert median(waits) <= MAX_WAIT_SECONDS + (PLACES + 1) / CAPACITY
-    await world.run(CALM_SECONDS + 1, 0.5, **options)
-    assert max(world.waits_of_last(CALM_SECONDS)) < 2 / CAPACITY
+    await world.run(5, 0.5, **options)
+    assert max(world.waits_of_last(1)) < 2 / CAPACITY
     assert not world.limiter.overload.is_on
     assert len(world.overloads) == 1
+
+
+async def test_callers_that_repeat_a_refused_read_do_not_keep_an_overload_going(world):
+    for _ in range(2 * CAPACITY):
+        world.call(again=True)
+    await world.run(10, 5)
+    assert world.limiter.overload.is_on
+    await world.run(CALM_SECONDS + 1)
+    refusals = world.refusals
+    await world.run(10)
+    assert (world.refusals, world.limiter.overload.is_on) == (refusals, False)
 
 
 async def test_a_read_without_a_deadline_waits_out_an_overload(world):

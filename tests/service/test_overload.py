@@ -26,9 +26,10 @@ READS = {
 
 
 @pytest.fixture(autouse=True)
-def _one_loss_is_an_overload(monkeypatch: pytest.MonkeyPatch) -> None:
+def _one_sign_is_an_overload(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limiter, "LASTING_SECONDS", 0.0)
     monkeypatch.setattr(limiter, "CALM_SECONDS", 600.0)
+    monkeypatch.setattr(limiter, "SHED_SECONDS", 600.0)
     monkeypatch.setattr(limiter, "MAX_WAIT_SECONDS", -1.0)
 
 
@@ -45,7 +46,7 @@ def overload(master: Member, places: int | None = None) -> None:
     """`places`: only in the limiters that have so many."""
     for one in master.services.reads.load._limiters:
         if places in (None, one.places):
-            one.overload.note_loss()
+            one.overload.note_sign()
 
 
 @pytest.mark.parametrize("kind", READS)
@@ -98,16 +99,20 @@ async def test_health_checks_and_deliveries_wait_for_no_read(master: Member) -> 
         assert await timeline.read(1) == ["hello"]
 
 
-async def test_callers_that_leave_without_an_answer_show_an_overload(master: Member) -> None:
+async def test_callers_that_leave_without_an_answer_show_an_overload(
+    master: Member, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(limiter, "COUNT_SECONDS", 0.0)
     await master.login("ann")
     reads = master.services.reads
     async with places_taken(master):
         before = sum(map(len, reads.load._limiters))
         call = READS["page without a deadline"](master.sns)
         await until(lambda: sum(map(len, reads.load._limiters)) > before)
-        assert reads.load.cause is None
         call.cancel()
-        await until(lambda: reads.load.cause)
+        await until(lambda: sum(map(len, reads.load._limiters)) == before)
+        assert reads.load.cause is None
+    assert reads.load.cause
 
 
 @pytest.mark.parametrize("is_busy", [False, True])

@@ -46,6 +46,7 @@ class Timeline(AsyncGenerator[TimelinePost]):
         self._loop: asyncio.AbstractEventLoop | None = None  # of the first use
         self._posts = deque[TimelinePost]()  # the rest of one batch
         self._last_position = 0  # of the posts that the program has got
+        self._openings = list[asyncio.Timeout]()  # of the running calls of `open`; `close` lets them expire
         self._is_closed = False
 
     @property
@@ -61,13 +62,21 @@ class Timeline(AsyncGenerator[TimelinePost]):
         if self._start_position is not None:
             return self
         check_loop(self._loop)
+        self._loop = asyncio.get_running_loop()
+        if self._is_closed:
+            raise _closed()
         try:
-            async with self._place(Deadline.after(self._open_seconds)):
-                while self._start_position is None:
-                    self._refill()
-                    await self._changed()
+            async with TimeLimit(None) as until_closed:
+                self._openings.append(until_closed)
+                try:
+                    async with self._place(Deadline.after(self._open_seconds)):
+                        while self._start_position is None:
+                            self._refill()
+                            await self._changed()
+                finally:
+                    self._openings.remove(until_closed)
         except TimeoutError:
-            raise self._unanswered() from None
+            raise (_closed() if self._is_closed else self._unanswered()) from None
         return self
 
     async def get(self, timeout_seconds: float | None = None) -> TimelinePost | None:
@@ -184,6 +193,9 @@ class Timeline(AsyncGenerator[TimelinePost]):
         self._posts.clear()
         if self._subscription is not None:
             self._subscription.close()
+        for opening in self._openings:
+            if opening.when() is None:
+                opening.reschedule(0)
 
 
 def _closed() -> Definite:

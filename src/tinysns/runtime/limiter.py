@@ -1,12 +1,14 @@
 """The rule by which clients and masters queue reads, and refuse those that are too many.
 
-A few reads have a *place*, and run. The others wait, oldest first. A read is *lost* if it cannot be answered in time:
-the reads before it need longer than it has, its caller leaves after a wait, or it is refused.
+A few reads have a *place*, and run. The others wait, oldest first. A read is *late* if the reads before it need longer
+than it has, or if its caller leaves after a wait.
 
-1. A burst loses no read, so all its reads wait as long as their deadlines allow.
+1. A burst has few late reads, so all its reads wait as long as their deadlines allow.
 2. A read is refused if it has waited, and has less time left than reads usually need. Its work would be in vain.
-3. If reads are lost for LASTING_SECONDS, that is an *overload*. Some reads must then fail, whatever their order. So a
-   read is also refused after MAX_WAIT_SECONDS. The others get quick answers, and no queue outlasts the overload.
+3. If many reads are late for three seconds in a row, that is an *overload*. Some must then fail, whatever their order.
+   So the limiter *sheds*: it refuses reads after MAX_WAIT_SECONDS. The others get quick answers.
+4. After each SHED_SECONDS, it stops shedding until its queue grows. If the queue does not grow, the overload ends.
+   Refusals cannot show that, because callers that repeat a refused read would keep them going.
 
 Rejected: newest first. It starves the callers that wait for each answer, if there are more of them than places.
 """
@@ -20,9 +22,13 @@ from dataclasses import dataclass
 from statistics import median_low
 from typing import Self
 
-LASTING_SECONDS = 3.0
-CALM_SECONDS = 2.0  # without a lost read end an overload
-MAX_WAIT_SECONDS = 0.2  # during an overload; still long enough to keep all places busy
+COUNT_SECONDS = 1.0  # late reads and answers are compared after this time
+LATE_SHARE = 0.5  # of the answers: so many late reads are a sign of an overload. A few impatient callers are none
+LASTING_SECONDS = 1.5  # from the first sign until an overload begins, which takes three counts
+CALM_SECONDS = 2.5  # without a sign end an overload
+SHED_SECONDS = 1.0  # after each sign
+MAX_WAIT_SECONDS = 0.2  # while the limiter sheds; still long enough to keep all places busy
+_RETURN_SECONDS = 0.15  # refused callers that try again at once are back in the queue after this time
 _ROUNDS = 3  # of reads on all places give their usual duration. A pause, such as a failover, delays only one round
 
 
@@ -52,22 +58,25 @@ class Deadline:
 
 
 class Overload:
-    """Tells an overload from a burst. `on_begin` is called when one begins."""
+    """Tells an overload from a burst, by how long its signs last. `on_begin` is called when one begins."""
 
     def __init__(self, on_begin: Callable[[], None] = lambda: None) -> None:
         self._on_begin = on_begin
-        self._first_loss_at = self._last_loss_at = -math.inf
+        self._first_sign_at = self._last_sign_at = -math.inf
+
+    @property
+    def calm_seconds(self) -> float:
+        return _now() - self._last_sign_at
 
     @property
     def is_on(self) -> bool:
-        is_recent = _now() - self._last_loss_at < CALM_SECONDS
-        return is_recent and self._last_loss_at - self._first_loss_at >= LASTING_SECONDS
+        return self._last_sign_at - self._first_sign_at >= LASTING_SECONDS and self.calm_seconds < CALM_SECONDS
 
-    def note_loss(self) -> None:
-        was_on, now = self.is_on, _now()
-        if now - self._last_loss_at >= CALM_SECONDS:
-            self._first_loss_at = now
-        self._last_loss_at = now
+    def note_sign(self) -> None:
+        was_on = self.is_on
+        if self.calm_seconds >= CALM_SECONDS:
+            self._first_sign_at = _now()
+        self._last_sign_at = _now()
         if self.is_on and not was_on:
             self._on_begin()
 
@@ -75,34 +84,36 @@ class Overload:
 class Limiter:
     """The running and the waiting reads of one kind. You can lower `places` at any time, and raise it inside `place`.
 
-    `serves`: returns False during an outage, whose lost reads are no overload.
+    `serves`: returns False during an outage, whose late reads are no overload.
     """
 
     def __init__(self, places: int, overload: Overload, serves: Callable[[], bool] = lambda: True) -> None:
         self.places = places
         self.overload = overload
-        self.running = 0
         self.run_seconds = 0.0
         """the sum over all reads that have ended"""
         self._serves = serves
+        self._running = 0
         self._waiting = OrderedDict[asyncio.Future[bool], Deadline | None]()  # a result says whether it has a place
         self._durations = deque([0.0] * _ROUNDS * places, _ROUNDS * places)
         self._median_seconds: float | None = None  # of those, once it is needed
+        self._count_ends_at = -math.inf
+        self._late = self._answered = 0  # in this count
+        self._waiting_after_shedding = 0
 
     def __len__(self) -> int:
-        return self.running + len(self._waiting)
+        return self._running + len(self._waiting)
 
-    def refuses_new_read(self) -> bool:
-        """Return whether a new read would wait too long for an overload, and count it as lost. This saves its wait."""
-        if self.overload.is_on and self._wait_seconds() > MAX_WAIT_SECONDS:
-            self.overload.note_loss()
-            return True
-        return False
+    @property
+    def would_shed(self) -> bool:
+        """Whether a new read would probably be refused after its wait."""
+        return self._sheds and self._seconds_for(len(self._waiting)) > MAX_WAIT_SECONDS
 
     @asynccontextmanager
     async def place(self, deadline: Deadline | None) -> AsyncIterator[None]:
         """Run the block in its turn, or raise TooLate. A read without a `deadline` is never refused."""
-        if self._waiting or self.running >= self.places:
+        self._watch_growth()
+        if self._waiting or self._running >= self.places:
             has_place = await self._wait(deadline)
         else:
             has_place = self._admit(deadline)
@@ -113,6 +124,7 @@ class Limiter:
             yield
             self._durations.append(_now() - began)
             self._median_seconds = None
+            self._count(answered=1)
         except asyncio.CancelledError:
             self._note_departure(deadline, began)
             raise
@@ -120,9 +132,11 @@ class Limiter:
             self.run_seconds += _now() - began
             self._release()
 
+    # -- the queue -----------------------------------------------------------------------------------------------------
+
     async def _wait(self, deadline: Deadline | None) -> bool:
-        if deadline is not None and self._wait_seconds() + self._usual_seconds() > deadline.left_seconds:
-            self._note_loss()  # it still waits, because the next reads may be quicker
+        if deadline is not None and self._seconds_for(len(self)) > deadline.left_seconds:
+            self._count(late=1)  # it still waits, because the next reads may be quicker
         turn: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         self._waiting[turn] = deadline
         try:
@@ -135,8 +149,8 @@ class Limiter:
             raise
 
     def _release(self) -> None:
-        self.running -= 1
-        while self._waiting and self.running < self.places:
+        self._running -= 1
+        while self._waiting and self._running < self.places:
             turn, deadline = self._waiting.popitem(last=False)
             if not turn.cancelled():
                 turn.set_result(self._admit(deadline))
@@ -144,34 +158,51 @@ class Limiter:
     def _admit(self, deadline: Deadline | None) -> bool:
         """Give a read a free place, unless it is too late."""
         if deadline is not None and self._is_too_late(deadline) and self._serves():
-            self.overload.note_loss()
             return False
-        self.running += 1
+        self._running += 1
         return True
 
     def _is_too_late(self, deadline: Deadline) -> bool:
         waited_seconds, left_seconds = _now() - deadline.began, deadline.left_seconds
-        if self.overload.is_on and waited_seconds > min(MAX_WAIT_SECONDS, left_seconds):
+        if self._sheds and waited_seconds > min(MAX_WAIT_SECONDS, left_seconds):
             return True
-        return left_seconds < waited_seconds and left_seconds < self._usual_seconds()
+        return left_seconds < waited_seconds and left_seconds < self._seconds_for(self.places)
 
-    def _wait_seconds(self) -> float:
-        """Estimate the wait of a new read."""
-        return len(self._waiting) / self.places * self._usual_seconds()
-
-    def _usual_seconds(self) -> float:
+    def _seconds_for(self, reads: int) -> float:
+        """Estimate how long so many reads take on all places."""
         if self._median_seconds is None:
             self._median_seconds = median_low(self._durations)
-        return self._median_seconds
+        return reads / self.places * self._median_seconds
+
+    # -- signs of an overload ------------------------------------------------------------------------------------------
+
+    @property
+    def _sheds(self) -> bool:
+        return self.overload.is_on and self.overload.calm_seconds < SHED_SECONDS
 
     def _note_departure(self, deadline: Deadline | None, waited_until: float) -> None:
         """Record that a caller has left. After a wait, it has probably reached a time limit of its own."""
         if deadline is not None and waited_until - deadline.began > MAX_WAIT_SECONDS:
-            self._note_loss()
+            self._count(late=1)
 
-    def _note_loss(self) -> None:
-        if self._serves():
-            self.overload.note_loss()
+    def _count(self, late: int = 0, answered: int = 0) -> None:
+        if late and not self._serves():
+            return
+        if (now := _now()) >= self._count_ends_at:
+            if self._late > LATE_SHARE * self._answered and now < self._count_ends_at + CALM_SECONDS:
+                self.overload.note_sign()
+            self._late = self._answered = 0
+            self._count_ends_at = now + COUNT_SECONDS
+        self._late += late
+        self._answered += answered
+
+    def _watch_growth(self) -> None:
+        if not self.overload.is_on:
+            return
+        if self.overload.calm_seconds < SHED_SECONDS + _RETURN_SECONDS:
+            self._waiting_after_shedding = len(self._waiting)
+        elif self._seconds_for(len(self._waiting) - self._waiting_after_shedding) > MAX_WAIT_SECONDS and self._serves():
+            self.overload.note_sign()
 
 
 def _now() -> float:

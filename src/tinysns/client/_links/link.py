@@ -215,7 +215,7 @@ class Link:
         self._watchdog.check_health()
 
     def report_overload(self) -> None:
-        """Send the master a health check, which reports that this client loses reads."""
+        """Send the master a health check, which reports that this client has too many reads."""
         self._must_report_overload = True
         self.check_health()
 

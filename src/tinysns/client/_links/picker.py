@@ -80,7 +80,7 @@ class Picker:
         """Return the places for this work. Reads that need certain masters must not hold up the others."""
         key = work, frozenset(only)
         if key not in self._places:
-            self._places[key] = Places(self.pool)
+            self._places[key] = Places(self.pool, tuple(only))
         return self._places[key]
 
     async def pick_for_read(self, work: Work, waiting: Waiting) -> Link:

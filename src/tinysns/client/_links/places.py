@@ -1,11 +1,11 @@
 """Keep few reads of a client in flight. The others wait here, where their failure costs no master anything.
 
-runtime/limiter.py has the rule. Many clients together can still be too much, so each refusal of a master halves the
-places, and each answer adds one. A master cannot see the reads that are lost here, so the client reports an overload.
+runtime/limiter.py has the rule. Many clients together can still be too much, so each read that fails in flight
+halves the places, and each answer adds one. A master cannot see the reads that fail here, so the client reports them.
 """
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
 
 from tinysns.client._links import timing
@@ -19,11 +19,11 @@ MAX_READS = 64  # keep the masters of the largest cluster busy
 
 
 class Places:
-    """The places for one kind of read."""
+    """The places for one kind of read. `only`: the masters that these reads may use; empty: all."""
 
-    def __init__(self, pool: Pool) -> None:
-        self._pool = pool
-        self._limiter = Limiter(MAX_READS, Overload(), lambda: not pool.problem and not pool.is_closed)
+    def __init__(self, pool: Pool, only: Collection[str]) -> None:
+        self._pool, self._only = pool, only
+        self._limiter = Limiter(MAX_READS, Overload(), self._serves)
         self._next_report_at = 0.0
 
     @asynccontextmanager
@@ -31,25 +31,36 @@ class Places:
         """Run the block in its turn, and within its deadline. The block may raise TooLate, if a master has.
 
         Raise Unreachable if there are too many reads, and TimeoutError if no master has answered for another reason.
+        Raise Definite if the client is closed during the wait.
         """
-        limiter, has_place = self._limiter, False
+        limiter, has_place, was_closed = self._limiter, False, self._pool.is_closed
         limit = deadline if deadline.is_finite else None
         try:
             async with TimeLimit(limit.left_seconds if limit else None), limiter.place(limit):
                 has_place = True
+                if not was_closed:
+                    self._pool.raise_if_closed()
                 self._report_overload()
                 yield
                 limiter.places = min(limiter.places + 1, MAX_READS + self._pool.timeout.calls_on_line)
         except TooLate as e:
-            if not has_place:
-                raise _overloaded("this client starts reads faster than they are answered") from None
-            limiter.places = max(1, limiter.places // 2)
-            limiter.overload.note_loss()
+            if has_place:
+                self._halve()
             raise _overloaded(str(e)) from None
         except TimeoutError:
-            if self._pool.problem or (has_place and not limiter.overload.is_on):
+            if not self._serves():
                 raise
-            raise _overloaded("this client starts reads faster than they are answered") from None
+            if has_place:
+                self._halve()
+                if not limiter.overload.is_on:
+                    raise
+            raise _overloaded() from None
+
+    def _serves(self) -> bool:
+        return any(link.state is State.SERVING for link in self._pool.connected(self._only))
+
+    def _halve(self) -> None:
+        self._limiter.places = max(1, self._limiter.places // 2)
 
     def _report_overload(self) -> None:
         now = asyncio.get_running_loop().time()
@@ -59,5 +70,7 @@ class Places:
                 link.report_overload()
 
 
-def _overloaded(why: str) -> Unreachable:
-    return Unreachable(f"the masters are overloaded ({why}); read less, or see `sns status`")
+def _overloaded(refusal: str = "") -> Unreachable:
+    """`refusal`: that of a master. Without one, the client cannot tell which side is too slow."""
+    why = f" ({refusal})" if refusal else ", or this program is: it starts reads faster than they are answered"
+    return Unreachable(f"the masters are overloaded{why}; read less, or see `sns status`")

@@ -1,6 +1,6 @@
 """The limiters of a master's reads (runtime/limiter.py), and whether the master is overloaded.
 
-The library keeps most of its reads to itself, so a master can be too slow for it and still lose none. Such a client
+The library keeps most of its reads to itself, so a master can be too slow for it and still refuse none. Such a client
 reports its overload. The report counts only while this master is busy: the client or its line can also be the limit.
 """
 
@@ -54,11 +54,11 @@ class Load:
         return sum(map(len, self._limiters)) < MAX_HELD_READS
 
     def note_report(self) -> None:
-        """Record that a client is losing reads."""
+        """Record that a client refuses reads of its own."""
         now, run_seconds = asyncio.get_running_loop().time(), sum(limiter.run_seconds for limiter in self._limiters)
         if now - self._looked_at >= _MIN_LOOK_SECONDS:
             if run_seconds - self._run_seconds >= _BUSY_PLACES * (now - self._looked_at):
-                self._of_clients.note_loss()
+                self._of_clients.note_sign()
             self._looked_at, self._run_seconds = now, run_seconds
 
     def _warn(self) -> None:

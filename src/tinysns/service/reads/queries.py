@@ -54,7 +54,7 @@ class Queries:
 
     def refuses_new_call(self) -> bool:
         """Return whether `run_until` would refuse a new call. Ask before the barrier, so that a refusal is cheap."""
-        return self._limiters[Lane.SHORT].refuses_new_read()
+        return self._limiters[Lane.SHORT].would_shed
 
     async def serving(self) -> None:
         """Return once you can try `barrier` again. Raise NotServing if this master is stopping."""
