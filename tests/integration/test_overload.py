@@ -19,8 +19,8 @@ from tinysns.operators.health import findings_of
 
 pytestmark = pytest.mark.cluster
 
-AUTHORS = [f"author{n}" for n in range(700)]
-BURST = 100  # pages in each 50 ms, which is more than three fast masters can answer
+AUTHORS = [f"author{n}" for n in range(4000)]
+BURST = 40  # pages in each 50 ms, which is more than three fast masters can answer
 LIMITS = replace(HOWEVER_SLOW, deadline_seconds=2.0, try_seconds=60.0)
 
 

@@ -8,7 +8,7 @@ from statistics import median
 import pytest
 
 from tinysns.runtime import limiter as module
-from tinysns.runtime.limiter import CALM_SECONDS, MAX_WAIT_SECONDS, Deadline, Limiter, Overload, TooLate
+from tinysns.runtime.limiter import END_SECONDS, MAX_WAIT_SECONDS, Deadline, Limiter, Overload, TooLate
 
 PLACES = 8
 CAPACITY = 50  # answers a second: one in each tick
@@ -111,8 +111,15 @@ async def test_an_overload_gets_quick_answers_at_full_rate_and_ends_with_its_cau
     assert median(waits) <= MAX_WAIT_SECONDS + (PLACES + 1) / CAPACITY
     await world.run(5, 0.5, **options)
     assert max(world.waits_of_last(1)) < 2 / CAPACITY
+    await world.run(END_SECONDS, 0.5, **options)
     assert not world.limiter.overload.is_on
     assert len(world.overloads) == 1
+
+
+async def test_a_mild_overload_is_one_overload(world):
+    await world.run(200, 1.1)
+    assert len(world.overloads) == 1
+    assert median(world.waits_of_last(60)) < 1
 
 
 async def test_callers_that_repeat_a_refused_read_do_not_keep_an_overload_going(world):
@@ -120,7 +127,7 @@ async def test_callers_that_repeat_a_refused_read_do_not_keep_an_overload_going(
         world.call(again=True)
     await world.run(10, 5)
     assert world.limiter.overload.is_on
-    await world.run(CALM_SECONDS + 1)
+    await world.run(END_SECONDS + 1)
     refusals = world.refusals
     await world.run(10)
     assert (world.refusals, world.limiter.overload.is_on) == (refusals, False)

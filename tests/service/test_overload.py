@@ -28,7 +28,7 @@ READS = {
 @pytest.fixture(autouse=True)
 def _one_sign_is_an_overload(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limiter, "LASTING_SECONDS", 0.0)
-    monkeypatch.setattr(limiter, "CALM_SECONDS", 600.0)
+    monkeypatch.setattr(limiter, "END_SECONDS", 600.0)
     monkeypatch.setattr(limiter, "SHED_SECONDS", 600.0)
     monkeypatch.setattr(limiter, "MAX_WAIT_SECONDS", -1.0)
 
@@ -103,6 +103,7 @@ async def test_callers_that_leave_without_an_answer_show_an_overload(
     master: Member, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(limiter, "COUNT_SECONDS", 0.0)
+    monkeypatch.setattr(limiter, "MAX_GAP_SECONDS", 600.0)
     await master.login("ann")
     reads = master.services.reads
     async with places_taken(master):

@@ -22,12 +22,13 @@ from dataclasses import dataclass
 from statistics import median_low
 from typing import Self
 
-COUNT_SECONDS = 1.0  # late reads and answers are compared after this time
-LATE_SHARE = 0.5  # of the answers: so many late reads are a sign of an overload. A few impatient callers are none
-LASTING_SECONDS = 1.5  # from the first sign until an overload begins, which takes three counts
-CALM_SECONDS = 2.5  # without a sign end an overload
-SHED_SECONDS = 1.0  # after each sign
-MAX_WAIT_SECONDS = 0.2  # while the limiter sheds; still long enough to keep all places busy
+COUNT_SECONDS = 1.0  # one count of late reads and answers takes this time
+MAX_LATE_PER_ANSWER = 0.5  # a count with more is a *sign* of an overload. A few impatient callers stay below that
+MAX_GAP_SECONDS = 2.5  # signs are in a row if they follow each other within this time
+LASTING_SECONDS = 1.5  # an overload begins if signs in a row last so long, which takes three counts
+END_SECONDS = 6.0  # an overload ends so long after its last sign. The queue of a mild one needs seconds to grow
+SHED_SECONDS = 1.0  # during an overload, the limiter sheds for so long after each sign
+MAX_WAIT_SECONDS = 0.2  # the limit while it sheds; this is still long enough to keep all places busy
 _RETURN_SECONDS = 0.15  # refused callers that try again at once are back in the queue after this time
 _ROUNDS = 3  # of reads on all places give their usual duration. A pause, such as a failover, delays only one round
 
@@ -65,16 +66,16 @@ class Overload:
         self._first_sign_at = self._last_sign_at = -math.inf
 
     @property
-    def calm_seconds(self) -> float:
+    def seconds_since_sign(self) -> float:
         return _now() - self._last_sign_at
 
     @property
     def is_on(self) -> bool:
-        return self._last_sign_at - self._first_sign_at >= LASTING_SECONDS and self.calm_seconds < CALM_SECONDS
+        return self._last_sign_at - self._first_sign_at >= LASTING_SECONDS and self.seconds_since_sign < END_SECONDS
 
     def note_sign(self) -> None:
         was_on = self.is_on
-        if self.calm_seconds >= CALM_SECONDS:
+        if not was_on and self.seconds_since_sign >= MAX_GAP_SECONDS:
             self._first_sign_at = _now()
         self._last_sign_at = _now()
         if self.is_on and not was_on:
@@ -178,7 +179,7 @@ class Limiter:
 
     @property
     def _sheds(self) -> bool:
-        return self.overload.is_on and self.overload.calm_seconds < SHED_SECONDS
+        return self.overload.is_on and self.overload.seconds_since_sign < SHED_SECONDS
 
     def _note_departure(self, deadline: Deadline | None, waited_until: float) -> None:
         """Record that a caller has left. After a wait, it has probably reached a time limit of its own."""
@@ -189,7 +190,7 @@ class Limiter:
         if late and not self._serves():
             return
         if (now := _now()) >= self._count_ends_at:
-            if self._late > LATE_SHARE * self._answered and now < self._count_ends_at + CALM_SECONDS:
+            if self._late > MAX_LATE_PER_ANSWER * self._answered and now < self._count_ends_at + MAX_GAP_SECONDS:
                 self.overload.note_sign()
             self._late = self._answered = 0
             self._count_ends_at = now + COUNT_SECONDS
@@ -199,7 +200,7 @@ class Limiter:
     def _watch_growth(self) -> None:
         if not self.overload.is_on:
             return
-        if self.overload.calm_seconds < SHED_SECONDS + _RETURN_SECONDS:
+        if self.overload.seconds_since_sign < SHED_SECONDS + _RETURN_SECONDS:
             self._waiting_after_shedding = len(self._waiting)
         elif self._seconds_for(len(self._waiting) - self._waiting_after_shedding) > MAX_WAIT_SECONDS and self._serves():
             self.overload.note_sign()

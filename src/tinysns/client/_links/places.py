@@ -1,7 +1,8 @@
 """Keep few reads of a client in flight. The others wait here, where their failure costs no master anything.
 
-runtime/limiter.py has the rule. Many clients together can still be too much, so each read that fails in flight
-halves the places, and each answer adds one. A master cannot see the reads that fail here, so the client reports them.
+runtime/limiter.py has the rule. Many clients together can still be too much, so each refusal by a master and each
+timeout in flight halves the places. Each answer adds one. A master cannot see an overload here, so the client reports
+it.
 """
 
 import asyncio
@@ -72,5 +73,5 @@ class Places:
 
 def _overloaded(refusal: str = "") -> Unreachable:
     """`refusal`: that of a master. Without one, the client cannot tell which side is too slow."""
-    why = f" ({refusal})" if refusal else ", or this program is: it starts reads faster than they are answered"
-    return Unreachable(f"the masters are overloaded{why}; read less, or see `sns status`")
+    why = f" ({refusal})" if refusal else ", or this program is too busy"
+    return Unreachable(f"the masters are overloaded{why}; start fewer reads, or see `sns status`")

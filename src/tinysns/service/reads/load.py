@@ -54,7 +54,7 @@ class Load:
         return sum(map(len, self._limiters)) < MAX_HELD_READS
 
     def note_report(self) -> None:
-        """Record that a client refuses reads of its own."""
+        """Record that a client has reported an overload."""
         now, run_seconds = asyncio.get_running_loop().time(), sum(limiter.run_seconds for limiter in self._limiters)
         if now - self._looked_at >= _MIN_LOOK_SECONDS:
             if run_seconds - self._run_seconds >= _BUSY_PLACES * (now - self._looked_at):
