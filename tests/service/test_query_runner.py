@@ -38,10 +38,10 @@ def lookups(machine):
         yield lookups
 
 
-def new_runner(lookups, is_state_free=lambda: True, may_rest=lambda: True):
+def new_runner(lookups, is_state_free=lambda: True, rest_factor=lambda: 1):
     submitter = Mock(make_way_for_checkpoint=AsyncMock())
     type(submitter).is_state_free = PropertyMock(side_effect=is_state_free)
-    return contextlib.closing(QueryRunner(lookups, submitter, may_rest))
+    return contextlib.closing(QueryRunner(lookups, submitter, rest_factor))
 
 
 def set_usage(monkeypatch, blocks=lambda: 0, sleeps=lambda: 0):
@@ -123,7 +123,7 @@ async def test_queries_rest_while_the_loop_has_other_work(runner, lookups, monke
             order.append("other")
             await asyncio.sleep(0)
 
-    with new_runner(lookups, may_rest=lambda: may_rest) as runner:
+    with new_runner(lookups, rest_factor=lambda: float(may_rest)) as runner:
         await asyncio.gather(other(), *(short(runner, partial(order.append, "query")) for _ in range(10)))
     assert (order[-1] == "query") == may_rest
 

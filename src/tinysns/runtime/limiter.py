@@ -1,7 +1,7 @@
 """The rule by which clients and masters queue reads, and refuse those that are too many.
 
 A few reads have a *place*, and run. The others wait, oldest first. A read is *late* if the reads before it need longer
-than it has, or if its caller leaves after a wait.
+than it has, if its caller leaves after a wait, or if rule 2 refuses it.
 
 1. A burst has few late reads, so all its reads wait as long as their deadlines allow.
 2. A read is refused if it has waited, and has less time left than reads usually need. Its work would be in vain.
@@ -30,6 +30,7 @@ END_SECONDS = 6.0  # an overload ends so long after its last sign. The queue of 
 SHED_SECONDS = 1.0  # during an overload, the limiter sheds for so long after each sign
 MAX_WAIT_SECONDS = 0.2  # the limit while it sheds; this is still long enough to keep all places busy
 _RETURN_SECONDS = 0.15  # refused callers that try again at once are back in the queue after this time
+_WAY_SECONDS = 0.05  # an answer needs about so long to reach a busy caller
 _ROUNDS = 3  # of reads on all places give their usual duration. A pause, such as a failover, delays only one round
 
 
@@ -158,16 +159,16 @@ class Limiter:
 
     def _admit(self, deadline: Deadline | None) -> bool:
         """Give a read a free place, unless it is too late."""
-        if deadline is not None and self._is_too_late(deadline) and self._serves():
-            return False
+        if deadline is not None:
+            waited_seconds, left_seconds = _now() - deadline.began, deadline.left_seconds
+            if self._sheds and waited_seconds > min(MAX_WAIT_SECONDS, left_seconds) and self._serves():
+                return False
+            is_in_vain = left_seconds < waited_seconds and left_seconds < self._seconds_for(self.places) + _WAY_SECONDS
+            if is_in_vain and self._serves():
+                self._count(late=1)
+                return False
         self._running += 1
         return True
-
-    def _is_too_late(self, deadline: Deadline) -> bool:
-        waited_seconds, left_seconds = _now() - deadline.began, deadline.left_seconds
-        if self._sheds and waited_seconds > min(MAX_WAIT_SECONDS, left_seconds):
-            return True
-        return left_seconds < waited_seconds and left_seconds < self._seconds_for(self.places)
 
     def _seconds_for(self, reads: int) -> float:
         """Estimate how long so many reads take on all places."""

@@ -25,6 +25,8 @@ MAX_RUNNING = 8
 MAX_LONG_RUNNING = 2
 MAX_HELD_READS = 2_000  # with more in the limiters, the master does not hurry to accept calls: each takes 30 KiB
 RETRY_SECONDS = 1.0  # for a caller that wants to repeat a refused read
+# Refusals must keep up with a flood. Otherwise, it piles up in gRPC, and each read reaches a limiter at its deadline.
+_OVERLOAD_REST_FACTOR = 8.0
 _BUSY_PLACES = 0.5  # a master is busy if its reads take so many places on average
 _MIN_LOOK_SECONDS = 0.5  # for that average
 _OVERLOADED = Problem(Code.OVERLOADED, "the master is overloaded: clients want more reads than it can answer")
@@ -49,9 +51,11 @@ class Load:
         overloads = (self._of_clients, *(limiter.overload for limiter in self._limiters))
         return _OVERLOADED if any(overload.is_on for overload in overloads) else None
 
-    @property
-    def has_room(self) -> bool:
-        return sum(map(len, self._limiters)) < MAX_HELD_READS
+    def rest_factor(self) -> float:
+        """Return how long queries may rest for other work (query_runner.py), as a multiple of their own time."""
+        if sum(map(len, self._limiters)) >= MAX_HELD_READS:
+            return 0.0
+        return _OVERLOAD_REST_FACTOR if any(limiter.overload.is_on for limiter in self._limiters) else 1.0
 
     def note_report(self) -> None:
         """Record that a client has reported an overload."""

@@ -43,7 +43,7 @@ class Queries:
         self._submitter = submitter
         self._counters = counters
         self.load = Load()
-        self._runner = QueryRunner(lookups, submitter, lambda: self.load.has_room)
+        self._runner = QueryRunner(lookups, submitter, self.load.rest_factor)
         self._limiters = {lane: self.load.new_limiter(lane) for lane in Lane}
         self._users = SingleFlight(lambda: self.run(_serialised_users))
 

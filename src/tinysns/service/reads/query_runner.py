@@ -39,7 +39,7 @@ T = TypeVar("T")
 
 MAX_SECONDS = 0.05  # for file systems whose reads the kernel does not count
 TURN_SECONDS = 0.002  # further queries start in the next turn of the loop
-REST_SECONDS = 0.02  # after running for so long, queries rest for up to as long
+RUN_SECONDS = 0.02  # queries rest after they have run for so long
 _REST_STEP_SECONDS = 0.001  # the shortest timer of the loop
 _IDLE_CPU_SECONDS = 0.0001  # a loop without other work needs less in such a step
 THREADS_FACTOR = 50  # slow queries take a fiftieth of the loop's time at most
@@ -96,10 +96,10 @@ class _Cost:
 
 
 class QueryRunner:
-    """`may_rest`: whether the master has room for the further calls that it accepts during a rest."""
+    """`rest_factor`: returns how long a rest may last, as a multiple of RUN_SECONDS."""
 
-    def __init__(self, lookups: Lookups, submitter: Submitter, may_rest: Callable[[], bool]) -> None:
-        self._lookups, self._submitter, self._may_rest = lookups, submitter, may_rest
+    def __init__(self, lookups: Lookups, submitter: Submitter, rest_factor: Callable[[], float]) -> None:
+        self._lookups, self._submitter, self._rest_factor = lookups, submitter, rest_factor
         self._short_threads = ThreadPoolExecutor(_SHORT_THREADS, "sns-read")
         # Each further thread would compete with the loop for the GIL and the processors.
         self._long_thread = ThreadPoolExecutor(1, "sns-long-read")
@@ -175,11 +175,11 @@ class QueryRunner:
 
     def _take_turn(self) -> None:
         began = time.monotonic()
-        if began - self._ran_at > REST_SECONDS:
+        if began - self._ran_at > RUN_SECONDS:
             self._run_seconds = 0.0
-        if self._run_seconds > REST_SECONDS and self._may_rest():
+        if self._run_seconds > RUN_SECONDS and (factor := self._rest_factor()):
             self._run_seconds = 0.0
-            return self._rest(began + REST_SECONDS, -math.inf)
+            return self._rest(began + factor * RUN_SECONDS, -math.inf)
         while self._waiting:
             self._answer(*self._waiting.popleft())
             if time.monotonic() >= began + TURN_SECONDS:
