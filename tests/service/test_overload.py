@@ -60,6 +60,7 @@ async def test_each_kind_of_read_is_refused_definitely_and_before_its_query(mast
     assert info(refused.value) == ("OVERLOADED", True)
     assert retry_seconds(refused.value) == load.RETRY_SECONDS
     assert master.services.reads.load.cause.code == Code.OVERLOADED
+    assert master.services.reads.load.rest_factor() > 1, "refusals must keep up with the reads that arrive"
 
 
 @pytest.mark.parametrize("kind", ["timeline page", "history"])
@@ -74,6 +75,7 @@ async def test_too_many_long_queries_refuse_no_short_one(
     overload(master, load.MAX_LONG_RUNNING)
     assert await fails(READS[kind](master.sns), "RESOURCE_EXHAUSTED") == ("OVERLOADED", True)
     assert len((await master.sns.GetPosts(sns_pb2.PostsRequest(author=authors[0]))).posts) == 1
+    assert master.services.reads.load.rest_factor() == 1
 
 
 @pytest.mark.parametrize("open_within_ms", [0, 600_000])

@@ -30,8 +30,9 @@ END_SECONDS = 6.0  # an overload ends so long after its last sign. The queue of 
 SHED_SECONDS = 1.0  # during an overload, the limiter sheds for so long after each sign
 MAX_WAIT_SECONDS = 0.2  # the limit while it sheds; this is still long enough to keep all places busy
 _RETURN_SECONDS = 0.15  # refused callers that try again at once are back in the queue after this time
-_WAY_SECONDS = 0.05  # an answer needs about so long to reach a busy caller
-_ROUNDS = 3  # of reads on all places give their usual duration. A pause, such as a failover, delays only one round
+_TRANSIT_SECONDS = 0.05  # an answer needs about this long to reach a busy caller
+# The usual duration is the median of the last reads: this many for each place. A failover delays only one of them.
+_SAMPLES_PER_PLACE = 3
 
 
 class TooLate(Exception):
@@ -97,7 +98,7 @@ class Limiter:
         self._serves = serves
         self._running = 0
         self._waiting = OrderedDict[asyncio.Future[bool], Deadline | None]()  # a result says whether it has a place
-        self._durations = deque([0.0] * _ROUNDS * places, _ROUNDS * places)
+        self._durations = deque([0.0] * _SAMPLES_PER_PLACE * places, _SAMPLES_PER_PLACE * places)
         self._median_seconds: float | None = None  # of those, once it is needed
         self._count_ends_at = -math.inf
         self._late = self._answered = 0  # in this count
@@ -163,7 +164,9 @@ class Limiter:
             waited_seconds, left_seconds = _now() - deadline.began, deadline.left_seconds
             if self._sheds and waited_seconds > min(MAX_WAIT_SECONDS, left_seconds) and self._serves():
                 return False
-            is_in_vain = left_seconds < waited_seconds and left_seconds < self._seconds_for(self.places) + _WAY_SECONDS
+            is_in_vain = (
+                left_seconds < waited_seconds and left_seconds < self._seconds_for(self.places) + _TRANSIT_SECONDS
+            )
             if is_in_vain and self._serves():
                 self._count(late=1)
                 return False

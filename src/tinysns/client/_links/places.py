@@ -1,8 +1,8 @@
 """Keep few reads of a client in flight. The others wait here, where their failure costs no master anything.
 
 runtime/limiter.py has the rule. Many clients together can still be too much, so each refusal by a master and each
-timeout in flight halves the places. Each answer adds one. A master cannot see an overload here, so the client reports
-it.
+timeout in flight halves the places. Each answer adds one. A master cannot see this queue, so the client reports
+its overload.
 """
 
 import asyncio

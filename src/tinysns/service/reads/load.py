@@ -37,13 +37,17 @@ class Load:
 
     def __init__(self) -> None:
         self._limiters = list[Limiter]()
+        self._short_limiters = list[Limiter]()  # only their queries rest
         self._log = LogLimit(log)
         self._of_clients = Overload(self._warn)
         self._looked_at = self._run_seconds = 0.0  # at the last look
 
     def new_limiter(self, lane: Lane) -> Limiter:
-        self._limiters.append(Limiter(MAX_RUNNING if lane is Lane.SHORT else MAX_LONG_RUNNING, Overload(self._warn)))
-        return self._limiters[-1]
+        limiter = Limiter(MAX_RUNNING if lane is Lane.SHORT else MAX_LONG_RUNNING, Overload(self._warn))
+        self._limiters.append(limiter)
+        if lane is Lane.SHORT:
+            self._short_limiters.append(limiter)
+        return limiter
 
     @property
     def cause(self) -> Problem | None:
@@ -52,10 +56,10 @@ class Load:
         return _OVERLOADED if any(overload.is_on for overload in overloads) else None
 
     def rest_factor(self) -> float:
-        """Return how long queries may rest for other work (query_runner.py), as a multiple of their own time."""
+        """Return how long queries may rest for other work (query_runner.py), as a multiple of RUN_SECONDS."""
         if sum(map(len, self._limiters)) >= MAX_HELD_READS:
             return 0.0
-        return _OVERLOAD_REST_FACTOR if any(limiter.overload.is_on for limiter in self._limiters) else 1.0
+        return _OVERLOAD_REST_FACTOR if any(limiter.overload.is_on for limiter in self._short_limiters) else 1.0
 
     def note_report(self) -> None:
         """Record that a client has reported an overload."""
