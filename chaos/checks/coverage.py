@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 
 from chaos.checks.agreement import compared
+from chaos.records.counts import counted
 from chaos.records.history import Histories, Result
 from chaos.records.kinds import target_name
 from chaos.records.plan import Plan
@@ -50,7 +51,7 @@ def _faults(plan: Plan, record: RunRecord) -> Iterator[str]:
     seen = {fault.window for fault in record.faults}
     missing = [n for n in range(1, len(plan.steps) + 1) if n not in seen]
     if missing:
-        yield f"{len(missing)} of {len(plan.steps)} windows did not happen"
+        yield f"{len(missing)} of {counted(len(plan.steps), 'window')} did not happen"
     if not plan.steps:
         yield "the plan has no faults"
     for fault in record.faults:
@@ -73,7 +74,7 @@ def _idle_windows(
         n = window.number
         seconds = (window.seconds - waits_ms.get(n, 0) / 1000) * paces.get(n, 1)
         if posts.get(n, 0) < (least := max(1, round(MIN_POSTS * seconds))):
-            yield f"window {n}: only {posts.get(n, 0)} acknowledged posts, at least {least} are needed"
+            yield f"window {n}: only {counted(posts.get(n, 0), 'acknowledged post')}, at least {least} are needed"
         yield from (f"window {n}: {name} had no answer to any read" for name in reads if not reads[name][n])
         if seconds >= ARRIVAL_SECONDS and not all(counts[n] for counts in logins):
             yield f"window {n}: no new client could log in"
@@ -103,7 +104,7 @@ def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
     for mixer in seen.mixers:
         changes = sum(change.changed for change in mixer.changes)
         if changes < MIN_CHANGES:
-            yield f"{mixer.name} changed only {changes} follows, at least {MIN_CHANGES} are needed"
+            yield f"{mixer.name} changed only {counted(changes, 'follow')}, at least {MIN_CHANGES} are needed"
         if len({listing.master for listing in mixer.listings}) < len(_needed(record)):
             yield f"not every master has listed the follows of {mixer.name}"
         if not mixer.timeline.ended:

@@ -10,6 +10,7 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from chaos.records.counts import counted
 from chaos.records.journal import LAST_LINES, JournalEntry
 from chaos.records.kinds import kind_of
 from chaos.records.record import FaultRecord, ProcessEnd, RunRecord
@@ -37,7 +38,7 @@ def crashes(record: RunRecord) -> tuple[Crash, ...]:
         counts[cause.window, end.noun, end.host] += max(end.times, len(own), len(_pids(end, own)))
         times, allowed = counts[cause.window, end.noun, end.host], kind_of(cause.kind).max_ends
         if times > allowed:
-            sentence = f"{_name(end)} and its successors ended {times} times in window {cause.window}"
+            sentence = f"{_name(end)} and its successors ended {counted(times, 'time')} in window {cause.window}"
             sentence += f", but {cause.label} explains only {allowed}"
             found.append(Crash(sentence, _last_lines(record, end, own)))
     return tuple(found)

@@ -25,6 +25,7 @@ from chaos.checks.timelines import Finding
 from chaos.measures.costs import CheckedFault, Waits, measure
 from chaos.measures.old_measures import old_measures, over_budget
 from chaos.measures.waits import Client
+from chaos.records.counts import counted
 from chaos.records.history import Histories
 from chaos.records.plan import Plan
 from chaos.records.record import RunRecord
@@ -67,7 +68,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     crashed = crashes(record)
     failures = (
         *_wrong_posts(delivered, course),
-        *(f"{len(follows)} follows are wrong, the first is {first}" for first in follows[:1]),
+        *(f"{counted(len(follows), 'follow is', 'follows are')} wrong, the first is {first}" for first in follows[:1]),
         *stopped,
         *leaders,
         *states,
@@ -85,7 +86,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
 def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:
     found = delivered.wrong | {"lost for a course client": course.lost}
     return [
-        f"{len(findings)} {_posts(len(findings))} {what}, the first is {findings[0]}"
+        f"{counted(len(findings), 'post was', 'posts were')} {what}, the first is {findings[0]}"
         for what, findings in found.items()
         if findings
     ]
@@ -97,7 +98,3 @@ def _not_recovered(record: RunRecord) -> list[str]:
         for fault in record.faults
         if fault.asked_ns and fault.problem
     ]
-
-
-def _posts(n: int) -> str:
-    return "post was" if n == 1 else "posts were"

@@ -11,6 +11,7 @@ from rich.text import Text
 
 from chaos.checks.verdict import Word
 from chaos.measures.waits import Client
+from chaos.records.counts import counted
 from chaos.report.contents import Run
 from chaos.report.guarantees import Check, checks
 from chaos.report.summary import summary
@@ -70,7 +71,7 @@ def _line(name: str, cells: Sequence[Cell]) -> Iterator[Padding | str]:
 
 def _notes(run: Run) -> Iterator[str]:
     if any(row.crowd_ms for row in run.rows.values()):
-        yield f"The figure of the crowd is the longest wait of any of its {run.seen.crowd_size:,} clients."
+        yield f"The figure of the crowd is the longest wait of any of its {counted(run.seen.crowd_size, 'client')}."
     if run.clock_error_ms:
         yield f"The instants of the kills are exact to {run.clock_error_ms:.1f} ms."
     if run.load_note:

@@ -23,6 +23,7 @@ from chaos.measures.downtime import NEVER, NS_PER_MS
 from chaos.measures.old_measures import OldMeasures, old_measures
 from chaos.measures.percentiles import Summary, summarise_many
 from chaos.measures.waits import ByClient, Client, deliveries
+from chaos.records.counts import counted
 from chaos.records.history import Histories
 from chaos.records.load import LIGHTEST, RESERVE
 from chaos.records.plan import Plan
@@ -98,7 +99,7 @@ class Run:
         record = self.record
         if not record.cores:
             return ""
-        return f"{record.idle_cores:.1f} of {record.cores} cores stayed idle with {record.load}."
+        return f"{record.idle_cores:.1f} of {counted(record.cores, 'core')} stayed idle with {record.load}."
 
     @property
     def is_too_busy(self) -> bool:

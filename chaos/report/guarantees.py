@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from chaos.checks.timelines import Finding
+from chaos.records.counts import counted
 from chaos.records.load import STOPPED_SECONDS
 from chaos.report.contents import Run
 
@@ -36,12 +37,14 @@ def checks(run: Run) -> list[Check]:
     with_router = f"; a failing router dropped {course.lost_with_router}" if course.lost_with_router else ""
     receivers = len(seen.receivers) + seen.crowd_size + sum(bool(client.reads) for client in seen.courses)
     in_flight = sum(bool(checked.in_flight) for checked in verdict.faults)
-    met = f"; posts were in flight at {in_flight} of {len(run.measured)} faults" if seen.probes and run.measured else ""
+    faults = counted(len(run.measured), "fault")
+    met = f"; posts were in flight at {in_flight} of {faults}" if seen.probes and run.measured else ""
+    posts, watched = _count(delivered.acknowledged, "post"), counted(record.watched, "process", "processes")
     return [
         Check(
             "every acknowledged post arrives once and in order, at every reader",
             "every acknowledged post arrives once and in order",
-            f"{delivered.acknowledged:,} posts, {receivers:,} receivers{met}" if delivered.acknowledged else "",
+            f"{posts}, {counted(receivers, 'receiver')}{met}" if posts else "",
             "\n".join(_first_of(findings, what) for what, findings in delivered.wrong.items()),
             "an acknowledged post",
         ),
@@ -69,14 +72,14 @@ def checks(run: Run) -> list[Check]:
         Check(
             "all masters hold the same",
             "all masters hold the same data",
-            f"{len(record.digests)} masters at log entry {min(entries)}" if len(entries) == 1 else "",
+            f"{counted(len(record.digests), 'master')} at log entry {min(entries)}" if len(entries) == 1 else "",
             "; ".join(verdict.different_states),
             "checksums of the masters at one log entry, taken at the end",
         ),
         Check(
             "what is hit comes back, and takes nothing along",
             "every target recovers, and no other process fails",
-            f"{_count(recovered, 'fault')}, {record.watched} processes" if recovered and record.watched else "",
+            f"{_count(recovered, 'fault')}, {watched}" if recovered and record.watched else "",
             _first_few((*problems, *crashes), 10),
             "an injected fault, and a record of all processes until the end, which runs before 0.6.0 lack",
         ),
@@ -109,4 +112,4 @@ def _stopped_follower_needs(run: Run) -> str:
 
 def _count(number: int, noun: str) -> str:
     """Return a number with its noun; empty for 0."""
-    return f"{number:,} {noun}{'s' if number > 1 else ''}" if number else ""
+    return counted(number, noun) if number else ""

@@ -7,6 +7,8 @@ from pathlib import Path
 
 import jinja2
 
+from chaos.records.counts import counted
+
 
 def render_page(package: str, template: str, **values: object) -> str:
     """Render a template of a package. It also receives `machine`, a description of this machine."""
@@ -32,4 +34,5 @@ def machine() -> str:
     lines = (line.partition(":") for line in (cpus.read_text() if cpus.exists() else "").splitlines())
     model = next((value.strip() for key, _, value in lines if key.strip() == "model name"), platform.machine())
     gib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30
-    return f"{os.cpu_count()} cores ({model}), {gib:.0f} GiB of memory, {platform.system()} {platform.release()}"
+    cores = counted(os.cpu_count() or 1, "core")
+    return f"{cores} ({model}), {gib:.0f} GiB of memory, {platform.system()} {platform.release()}"

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 
 from chaos.measures.recovery import Outcome
 from chaos.measures.waits import Client
+from chaos.records.counts import counted
 from chaos.report.rows import BASELINE, NO_FAULT, Row
 
 NAMES = {
@@ -96,7 +97,9 @@ def crowd_waits(rows: Rows, size: int) -> Table:
         if row.crowd_ms
     }
     return Table(
-        f"Longest wait of a crowd of {size:,} clients in {UNIT}", ("times", "median client", "last client"), lines
+        f"Longest wait of a crowd of {counted(size, 'client')} in {UNIT}",
+        ("times", "median client", "last client"),
+        lines,
     )
 
 

@@ -8,6 +8,7 @@ from collections import Counter
 from pathlib import Path
 
 from chaos.checks.coverage import MIN_CHANGES
+from chaos.records.counts import counted
 from chaos.records.history import Result, history_files
 from chaos.records.lines import HistoryLine, Tail
 
@@ -42,7 +43,7 @@ class Activity:
                     return f"{client.name} has had no {call} answered"
             if is_last_window and client.kind == "mixer":
                 if client.changes < MIN_CHANGES:
-                    return f"{client.name} has changed only {client.changes} follows"
+                    return f"{client.name} has changed only {counted(client.changes, 'follow')}"
                 if len(client.listed_by) < self._masters - slow_masters:
                     return f"not every master has listed the follows of {client.name}"
         return ""

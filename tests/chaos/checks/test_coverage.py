@@ -70,7 +70,7 @@ def test_a_time_counts_for_the_window_that_it_is_in() -> None:
     ("change", "expected"),
     [
         ({}, []),
-        ({"faults": ()}, ["1 windows"]),
+        ({"faults": ()}, ["1 window"]),
         ({"faults": (replace(FAULT, asked_ns=0, recovered_ns=0),)}, ["1 kill slave injected"]),
         ({"faults": (replace(FAULT, recovered_ns=0),)}, ["1 slave h2 recovered"]),
         ({"faults": (replace(FAULT, recovered_ns=0, problem="not back"),)}, []),  # that fails the run

@@ -85,6 +85,7 @@ def test_a_run_without_figures_has_no_table() -> None:
     assert "─" not in text
     assert "\n\n\n" not in text
     assert "\nNo verdict: " in text
+    assert "1 master at log entry" in " ".join(text.split())
 
 
 def test_a_problem_keeps_its_lines_and_is_never_markup(tmp_path: Path) -> None:
