@@ -85,6 +85,18 @@ def on_small_disk(cluster: LocalCluster, host: str) -> Iterator[SmallDisk]:
                 shutil.move(mount / "data", data)
 
 
+@contextmanager
+def covered(folder: Path) -> Iterator[None]:
+    """Mount an empty disk over this folder. The block may unmount it."""
+    subprocess.run(("mount", "-t", "tmpfs", "tinysns-test", folder), check=True)
+    device = folder.stat().st_dev
+    try:
+        yield
+    finally:
+        if folder.stat().st_dev == device:
+            subprocess.run(("umount", folder), check=True)
+
+
 def write(cluster: LocalCluster) -> None:
     async def register() -> None:
         async with cluster.client() as client:

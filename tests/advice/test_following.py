@@ -93,6 +93,19 @@ def test_a_master_starts_when_its_data_folder_is_back(operator: Operator) -> Non
 
 
 @pytest.mark.minutes
+@pytest.mark.root
+@pytest.mark.parametrize(("name", "code"), [("disk", Code.DATA_FOLDER_MISSING), ("disk/data", Code.DATA_FOLDER_EMPTY)])
+def test_unmounting_the_named_disk_uncovers_the_data(operator: Operator, name: str, code: Code) -> None:
+    with faults.on_small_disk(operator.cluster, "h2"), ExitStack() as stack:
+        with switched_off(operator.cluster, "h2"):
+            stack.enter_context(faults.covered(operator.cluster.folder / "h2" / name))
+        step = operator.finds(code, "h2")
+        with switched_off(operator.cluster, "h2"):  # the step ends with a restart
+            run_command_in(step)
+        operator.finds_recovery("h2")
+
+
+@pytest.mark.minutes
 def test_a_master_starts_with_a_restored_membership(operator: Operator) -> None:
     with ExitStack() as stack:
         with switched_off(operator.cluster, "h2"):

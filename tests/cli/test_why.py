@@ -13,7 +13,7 @@ import pytest
 
 from tests.cli.conftest import Sns
 from tests.client.double import NOWHERE
-from tinysns.cli import client_config
+from tinysns.cli import client_config, running
 from tinysns.cli.causes import of_data_folder
 from tinysns.cli.units import Unit, read_unit
 from tinysns.cli.why import Known, crashes_in_journal, disk, lines
@@ -126,8 +126,9 @@ def test_a_crash_is_shown_with_the_last_error_of_that_master() -> None:
         (
             Unit("slave", is_stopped=True, failure=Reason("an old reason")),
             "is stopped",
-            "`sudo systemctl start tinysns-slave`",
+            "`sudo systemctl enable --now tinysns-slave`",
         ),
+        (Unit("router", is_stopped=True, is_disabled=True), "start at boot", "enable --now tinysns-router"),
         (Unit("slave", is_stopped=True, is_masked=True), "is stopped", "systemctl unmask tinysns-slave"),
         (
             Unit("slave", failure=Reason("", TAKEN)),
@@ -325,6 +326,32 @@ def test_the_evidence_needs_no_compiled_library(tmp_path: Path) -> None:
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, check=False)
     assert done.returncode == 3, done.stderr
     assert [key for key, _ in json.loads(done.stdout)] == ["cause", "next", "unit", "journal", "code"]
+
+
+@pytest.mark.parametrize(
+    ("place", "files", "advice"),
+    [
+        ("deployed", ["slave.toml"], "deploy.yml"),
+        ("deployed", [], "needs the servers"),
+        ("playground", ["slave.toml"], "needs the servers"),
+    ],
+    ids=["a host", "a copy of its client.toml", "beside a playground"],
+)
+def test_an_install_without_the_servers_is_damaged_only_on_a_deployed_host(
+    place: str,
+    files: list[str],
+    advice: str,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    (tmp_path / "client.toml").write_text(to_toml({"routers": [NOWHERE], "place": place}))
+    for file in files:
+        (tmp_path / file).touch()
+    monkeypatch.setattr(client_config, "CONFIG", tmp_path / "client.toml")
+    with pytest.raises(SystemExit):
+        running.fail_to_import("sns play", ModuleNotFoundError(name="raftnode"))
+    assert advice in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("log", [known().log, ()], ids=["later", "first"])

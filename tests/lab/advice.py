@@ -28,10 +28,10 @@ class Step:
         shown = filter(_SHOWS.match, self._commands())
         return "".join(run(*ssh_to(self.host), command, check=command != "sudo dmesg") for command in shown)
 
-    def repair(self) -> None:
-        """Run the other commands."""
+    def repair(self, chosen: str = "") -> None:
+        """Run the other commands. `chosen`: a pattern for those that apply, if the step has alternatives."""
         for command in self._commands():
-            if not _SHOWS.match(command):
+            if not _SHOWS.match(command) and re.search(chosen, command):
                 run(*ssh_to(self.host), command)
 
     def play(self, *arguments: str) -> Outcome:

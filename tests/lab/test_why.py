@@ -37,7 +37,8 @@ class Damage:
     do: str
     shown: str = ""  # a pattern for the output of the advised commands that only show something
     by_hand: str = ""  # the part of the advice that is no command
-    tidy: str = ""  # runs after the cluster is healthy
+    chosen: str = ""  # a pattern for the advised commands that apply, if the step has alternatives
+    tidy: str = ""  # runs after the cluster is healthy, and may check the repair
     restarts: bool = True  # the service is stopped during `do`
     host: str = HOST
 
@@ -80,7 +81,13 @@ DAMAGES = {
         by_hand=NO_WALL,
         restarts=False,
     ),
-    "stopped": Damage(Code.UNIT_STOPPED, "the slave is stopped", STOP, restarts=False),
+    "disabled": Damage(
+        Code.UNIT_STOPPED,
+        "the slave is stopped and disabled",
+        f"systemctl disable --now {SLAVE}",
+        tidy=f"systemctl is-enabled {SLAVE}",
+        restarts=False,
+    ),
     "port of the slave": Damage(
         Code.PORT_TAKEN,
         "slave cannot start: .*:3012: another process",
@@ -99,12 +106,19 @@ DAMAGES = {
         f"master cannot start: .*{DATA}/tinysns/log.*Permission denied",
         f"chown -R root {DATA}/tinysns/log",
     ),
+    "folder above the data": Damage(
+        Code.PERMISSION_DENIED, f"cannot enter {DATA}$", f"chmod 700 {DATA}", tidy=f"chmod 755 {DATA}"
+    ),
     "read-only disk": Damage(Code.DISK_READ_ONLY, "master cannot start: .*Read-only", f"mount -o remount,ro {DATA}"),
     "data folder": Damage(
         Code.DATA_FOLDER_MISSING,
         "folder .* is missing",
         f"mv {DATA}/tinysns {DATA}/aside",
         by_hand=f"mv {DATA}/aside {DATA}/tinysns",
+        chosen="mount -a",
+    ),
+    "disk over the data": Damage(
+        Code.DATA_FOLDER_MISSING, "folder .* is missing", f"mount -t tmpfs new {DATA}", chosen="umount|restart"
     ),
     "full disk": Damage(
         Code.DISK_FULL,
@@ -170,7 +184,7 @@ def test_why_names_the_cause_and_its_advice_repairs_it(deployed: Service, damage
     step = diagnosed(damage.host, damage.code, damage.cause)
     assert re.search(damage.shown, step.look())
     service.as_root(damage.host, damage.by_hand)
-    step.repair()
+    step.repair(damage.chosen)
     service.healthy(RECOVERY_SECONDS)
     diagnosed(damage.host, Code.HEALTHY)
     service.as_root(damage.host, damage.tidy)

@@ -66,6 +66,13 @@ def test_python_is_not_blamed_for_a_library_that_the_system_refuses(
     assert sys.executable not in why
 
 
+def test_a_missing_library_of_the_system_needs_its_package() -> None:
+    sentence = "libsqlite3.so.0: cannot open shared object file: No such file or directory"
+    found = failed_starts.no_library(ImportError(sentence, path="/usr/lib/_sqlite3.so"))
+    assert found.code == Code.LIBRARY_REFUSED
+    assert "--reinstall $(dpkg -S libsqlite3.so.0 " in str(CannotStart(found))
+
+
 def with_another_python(folder: Path, *words: str, **variables: str) -> "subprocess.CompletedProcess[str]":
     """Run a module as a unit does, while no compiled library can be loaded."""
     for library in ("grpc", "msgspec", "raftnode", "uvloop"):

@@ -15,7 +15,7 @@ from tinysns.runtime.failed_starts import Reason
 
 RUN = Path("/run")
 _COMMAND_SECONDS = 10.0
-_PROPERTIES = "ActiveState,SubState,LoadState,TasksMax,Result,ExecMainCode,ExecMainStatus,NRestarts"
+_PROPERTIES = "ActiveState,SubState,LoadState,UnitFileState,TasksMax,Result,ExecMainCode,ExecMainStatus,NRestarts"
 _EVENT_FIELDS = ' {"event":'  # as in domain/events.py, which needs a compiled library
 _READ_LINES = 40
 _SHOWN_LINES = 12
@@ -32,6 +32,7 @@ class Unit:
     kind: str
     is_stopped: bool = False
     is_masked: bool = False
+    is_disabled: bool = False
     failure: Reason = _NO_FAILURE
     max_tasks: int | None = None  # its limit for threads and processes together
     state: str = ""  # in the words of systemd; empty: systemd was not asked
@@ -58,6 +59,7 @@ def read_unit(kind: str, runtime: Path) -> Unit:
         kind,
         is_stopped=properties.get("ActiveState") in ("inactive", "failed"),
         is_masked=properties.get("LoadState") == "masked",
+        is_disabled=properties.get("UnitFileState") == "disabled",
         failure=failed_starts.reason(runtime, kind) if has_reason else _NO_FAILURE,
         max_tasks=int(max_tasks) if max_tasks.isdecimal() else None,
         state=", ".join(state for state in states if state and state != "success") or "systemd does not answer",

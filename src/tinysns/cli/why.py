@@ -42,7 +42,7 @@ from tinysns.operators.status import (
     slave_state,
 )
 from tinysns.runtime import failed_starts, recent_log
-from tinysns.runtime.access import no_address
+from tinysns.runtime.access import no_address, with_closed_folder
 from tinysns.runtime.discovery import place_in
 from tinysns.runtime.settings import MIN_RESERVE_MB, MasterSettings, RouterSettings, SettingsError, SlaveSettings, load
 
@@ -88,9 +88,9 @@ class CannotLook(click.ClickException):
     """A file of this host cannot be used, so that `problem` is all that `sns why` finds."""
 
     def __init__(self, sentence: str, config: Path) -> None:
-        self.problem = Problem(Code.SETTINGS_UNUSABLE, sentence)
+        self.problem = with_closed_folder(Problem(Code.SETTINGS_UNUSABLE, sentence), config)
         self.place = place_in(config / "client.toml") or older.place_of_folder(config)
-        super().__init__(f"{sentence}; {next_step(self.problem, self.place)}")
+        super().__init__(f"{self.problem.sentence}; {next_step(self.problem, self.place)}")
 
 
 def explain(config: Path) -> list[tuple[str, str]]:

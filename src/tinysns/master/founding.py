@@ -24,6 +24,7 @@ import raftnode
 
 from tinysns.domain.problems import Code, problem
 from tinysns.master.member_data import check_not_rolled_back
+from tinysns.runtime.access import no_data
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings, Member
 from tinysns.storage import backups
@@ -126,9 +127,10 @@ def membership(settings: MasterSettings) -> Membership:
     found = _read(settings.data / "cluster.json")
     if found is None:
         if not settings.data.is_dir():
-            raise CannotStart(problem(Code.DATA_FOLDER_MISSING, f"the data folder {settings.data} is missing"))
+            sentence = f"the data folder {settings.data} is missing"
+            raise CannotStart(no_data(Code.DATA_FOLDER_MISSING, sentence, settings.data))
         sentence = f"{settings.data} holds no member: the first deploy is incomplete, or the disk was lost"
-        raise CannotStart(problem(Code.DATA_FOLDER_EMPTY, sentence))
+        raise CannotStart(no_data(Code.DATA_FOLDER_EMPTY, sentence, settings.data))
     try:
         mine = msgspec.convert(found, Membership)
     except msgspec.ValidationError as e:

@@ -18,6 +18,7 @@ _CODES = {
     errno.EMFILE: Code.FILE_LIMIT,
     errno.ENFILE: Code.FILE_LIMIT,
 }
+_HOMES = (Path("/home"), Path("/root"), Path("/run/user"))  # the unit's sandbox closes them, whatever their mode is
 
 
 def no_access(error: OSError) -> Problem | None:
@@ -26,14 +27,41 @@ def no_access(error: OSError) -> Problem | None:
         return None
     path = Path(os.fsdecode(error.filename))
     sentence = f"cannot access {path}: {os.strerror(error.errno)}"
-    return of_folder(_CODES.get(error.errno, Code.DISK_ERROR), sentence, path if os.path.isdir(path) else path.parent)
+    folder = path if os.path.isdir(path) else path.parent
+    found = of_folder(_CODES.get(error.errno, Code.DISK_ERROR), sentence, folder)
+    return with_closed_folder(found, folder) if error.errno == errno.EACCES else found
+
+
+def closed_above(folder: Path) -> Path | None:
+    """Return the first folder on the way to this one that this process cannot enter."""
+    above = reversed(Path(os.path.realpath(folder)).parents)  # realpath follows each link that it can read
+    closed = next((path for path in above if os.path.isdir(path) and not os.access(path, os.X_OK)), None)
+    return None if closed in _HOMES else closed
+
+
+def with_closed_folder(found: Problem, folder: Path) -> Problem:
+    """Return the problem, and add the folder above this one that causes it, if there is one."""
+    if (closed := closed_above(folder)) is None:
+        return found
+    sentence = f"{found.sentence}, because the user {user_name()} cannot enter {closed}"
+    return found.told_as(sentence, closed=shlex.quote(str(closed)))
+
+
+def no_data(code: Code, sentence: str, folder: Path) -> Problem:
+    """Return a problem for a missing or empty data folder. Only root can see whether a mounted disk hides the data."""
+    mount = _mount_of(Path(os.path.realpath(folder)))
+    return problem(code, sentence) if mount == Path("/") else problem(code, sentence, cover=shlex.quote(str(mount)))
 
 
 def of_folder(code: Code, sentence: str, folder: Path) -> Problem:
     """Return a problem with the fields for commands on this folder and its disk."""
     real = Path(os.path.realpath(folder))  # `chown -R` follows no link, and the disk is that of the target
-    mount = next((path for path in (real, *real.parents) if os.path.ismount(path)), real)
+    mount = _mount_of(real)
     return problem(code, sentence, folder=shlex.quote(str(real)), mount=shlex.quote(str(mount)), user=user_name())
+
+
+def _mount_of(real: Path) -> Path:
+    return next((path for path in (real, *real.parents) if os.path.ismount(path)), real)
 
 
 def no_port(address: str) -> Problem:

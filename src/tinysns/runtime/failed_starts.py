@@ -14,6 +14,7 @@ cannot run, the unit writes only NAME.failure, from a shell.
 import contextlib
 import json
 import os
+import re
 import sys
 from collections.abc import Callable
 from dataclasses import asdict
@@ -28,6 +29,7 @@ EXIT_USAGE = 2
 QUICK_RESTARTS = 5  # more than one, because the next processes may be killed while they start
 MASTER_VARIABLE = "TINYSNS_SLAVE_RUNTIME"  # the runtime folder of a process without a unit, even without its settings
 UNIT_VARIABLE = "RUNTIME_DIRECTORY"
+_MISSING_LIBRARY = re.compile(r"([\w.+-]+): cannot open shared object file: No such file")  # glibc gives only a text
 
 
 class Reason(NamedTuple):
@@ -61,7 +63,9 @@ def no_library(error: ImportError) -> Problem:
     first_line = str(error).partition("\n")[0]
     if error.path and error.path.endswith(".so"):  # Python has found the file, so the system has refused it
         sentence = f"the system cannot load a library: {first_line}"
-        return problem(Code.LIBRARY_REFUSED, sentence, folder=Path(error.path).parent)
+        found = problem(Code.LIBRARY_REFUSED, sentence, folder=Path(error.path).parent)
+        missing = _MISSING_LIBRARY.match(first_line)
+        return found.told_as(sentence, library=missing[1]) if missing else found
     return problem(Code.RELEASE_DAMAGED, f"this release is damaged, or does not fit {python}: {first_line}")
 
 
