@@ -7,11 +7,14 @@ import base64
 import json
 import re
 import shlex
+import subprocess
 import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+import jinja2
+import jinja2.nodes
 import msgspec
 
 from chaos.errors import CannotRun
@@ -73,6 +76,13 @@ _FACTS = {
     "power_on": "{{ power_on | default('') }}",
     "allowed_cluster": "{{ chaos_cluster | default('') }}",
 }
+_NAMES = jinja2.Environment().parse("".join((_FACTS | _PASSWORDS).values())).find_all(jinja2.nodes.Name)
+# `default` takes a variable for an absent one if its value cannot be evaluated. This template lists such variables.
+_UNEVALUATED = "{% set given = query('varnames', '.') %}" + " ".join(
+    f"{{{{ '{name}' if '{name}' in given and {name} is undefined else '' }}}}"
+    for name in sorted({node.name for node in _NAMES})
+)
+_UNDEFINED = re.compile(r"'([^']+)' is undefined|has no attribute '([^']+)'")
 _RESULT = re.compile(r"^(\S+) \| (\w+!?) => ", re.MULTILINE)
 
 
@@ -178,9 +188,16 @@ def read_inventory(path: Path, ask_pass: bool = False, ask_become_pass: bool = F
     if not path.exists():
         raise CannotRun(f"there is no inventory {path}; name one with --inventory (four-hosts.example.yml shows how)")
     passwords = get_passwords(ask_pass, ask_become_pass)
-    task = ("-m", "ansible.builtin.debug", "-a", json.dumps({"msg": _FACTS | _PASSWORDS}))
-    with Passwords(vault=passwords.vault).for_ansible() as (for_vault, variables):
-        done = query("ansible", "router:masters:readers", "-i", str(path), *task, *for_vault, variables=variables)
+
+    def evaluate(hosts: str, message: object) -> "subprocess.CompletedProcess[str]":
+        task = ("-m", "ansible.builtin.debug", "-a", json.dumps({"msg": message}))
+        with Passwords(vault=passwords.vault).for_ansible() as (for_vault, variables):
+            return query("ansible", hosts, "-i", str(path), *task, *for_vault, variables=variables)
+
+    done = evaluate("router:masters:readers", _FACTS | _PASSWORDS | {"unevaluated": _UNEVALUATED})
+    for host, facts in _answers(done.stdout):
+        if names := str(facts["unevaluated"]).split():
+            raise CannotRun(_not_evaluated(host, names, evaluate(host, f"{{{{ {names[0]} }}}}").stdout))
     hosts = tuple(
         replace(
             host,
@@ -200,13 +217,37 @@ def read_inventory(path: Path, ask_pass: bool = False, ask_become_pass: bool = F
     return inventory
 
 
-def parse_hosts(output: str) -> Iterator[InventoryHost]:
-    """Yield the hosts in the output of the debug task. Raises CannotRun if the output of a host cannot be used."""
+def _not_evaluated(host: str, names: list[str], output: str) -> str:
+    """Explain why the first of these variables has no value. `output`: of a debug task that prints it."""
+    found = _UNDEFINED.search(output)
+    undefined = (found[1] or found[2]) if found else "a name in it"
+    is_fact = found is not None and (undefined.startswith("ansible_") or found[2])  # or an attribute of ansible_facts
+    remedy = "sns-chaos gathers no facts: write" if is_fact else "Set it in the inventory, or write"
+    sentences = [
+        f"{host}: {names[0]} cannot be evaluated, because {undefined} is undefined. {remedy} the value itself."
+    ]
+    if names[1:]:
+        sentences.append(f"Also correct {', '.join(names[1:])}.")
+    if "service_ip" in names:
+        sentences.append(
+            "A cluster that was deployed with this service_ip listens on ansible_host: delete the setting."
+        )
+    return " ".join(sentences)
+
+
+def _answers(output: str) -> Iterator[tuple[str, dict[str, object]]]:
+    """Yield each host with its message in the output of the debug task. Raises CannotRun if a host has failed."""
     decoder = json.JSONDecoder()
     for found in _RESULT.finditer(output):
         facts = decoder.raw_decode(output, found.end())[0].get("msg")
         if found[2] != "SUCCESS" or not isinstance(facts, dict):
             raise CannotRun(f"the inventory's variables of {found[1]} cannot be used: {reason(str(facts))}")
+        yield found[1], facts
+
+
+def parse_hosts(output: str) -> Iterator[InventoryHost]:
+    """Yield the hosts in the output of the debug task. Raises CannotRun if the output of a host cannot be used."""
+    for host, facts in _answers(output):
         groups, arguments = facts.pop("groups"), shlex.split(str(facts.pop("ssh_arguments")))
         texts = {name: str(value) for name, value in facts.items()}  # a user name such as 1000 arrives as a number
         lists = {"groups": groups, "ssh_arguments": arguments, "other_ports": texts["other_ports"].split()}
@@ -214,4 +255,4 @@ def parse_hosts(output: str) -> Iterator[InventoryHost]:
         try:
             yield msgspec.convert(texts | lists, InventoryHost, strict=False)
         except msgspec.ValidationError as e:
-            raise CannotRun(f"the inventory's variables of {found[1]} cannot be used: {e}") from e
+            raise CannotRun(f"the inventory's variables of {host} cannot be used: {e}") from e

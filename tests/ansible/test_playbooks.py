@@ -11,12 +11,15 @@ import sys
 import tarfile
 from collections import Counter
 from pathlib import Path
+from unittest import mock
 
 import pytest
 import yaml
 
+from chaos.errors import CannotRun
+from chaos.hosts.inventory import read_inventory
 from tests.ansible.control_machines import programs_of
-from tests.ansible.playbook import REPOSITORY, Outcome, play
+from tests.ansible.playbook import BIN, REPOSITORY, Outcome, play
 from tests.ansible.stand_ins import DELETION, StandIns
 from tinysns.storage.schema import write_empty
 
@@ -79,6 +82,31 @@ def test_a_wrong_setting_is_reported_before_any_host_is_contacted(tmp_path: Path
     assert "slave_por is not a setting; did you mean slave_port?" in outcome.prose
     assert "UNREACHABLE" not in outcome.output
     assert outcome.hosts == {"localhost", "a"}  # the first host runs the checks, without a connection
+
+
+@pytest.mark.parametrize("machine", ["oldest", "own", pytest.param("newest", marks=pytest.mark.downloads)])
+def test_each_setting_of_the_reference_is_refused_if_it_cannot_be_evaluated(tmp_path: Path, machine: str) -> None:
+    """By a playbook, or else by sns-chaos. The host is outside --limit, but the others need its settings."""
+    tables = (REPOSITORY / "docs/reference.md").read_text().partition("\n## Settings")[2].partition("\n## ")[0]
+    names = re.findall(r"(?m)^\| `(\w+)` \|", tables)
+    path = inventory(tmp_path, tinysns_metrics_ip="{{ service_ip }}", backup_room="{{ tinysns_data | dirname }}")
+    content = yaml.safe_load(path.read_text())
+    content["all"]["hosts"]["b"] |= {name: f"{{{{ ansible_no_{name}.ipv4.address }}}}" for name in names}
+    path.write_text(yaml.safe_dump(content))
+    programs = BIN if machine == "own" else programs_of(machine)
+    outcome = play("playbooks/stop.yml", "-i", str(path), "--limit=a", programs=programs)
+    assert (outcome.status, "Take the lock" in outcome.output) == (2, False)
+    sentence = r"(\w+): (\w+) cannot be evaluated, because \w+ is undefined\. The playbooks gather no facts"
+    refused = set(re.findall(sentence, outcome.prose))
+    assert {host for host, _ in refused} == {"b"}
+    assert "to keep its addresses, delete service_ip" in outcome.prose
+    with mock.patch("sys.executable", str(programs / "python")), pytest.raises(CannotRun) as raised:
+        read_inventory(path)
+    assert "b: chaos_cluster cannot be evaluated, because ansible_no_chaos_cluster is undefined" in str(raised.value)
+    of_chaos = {*re.findall(r"\w+", str(raised.value))}
+    assert {"service_ip", "router_port", "tinysns_data"} <= of_chaos
+    assert {*names} - {name for _, name in refused} == {"chaos_cluster", "power_off", "power_off_all", "power_on"}
+    assert {"power_off", "power_off_all", "power_on"} <= of_chaos
 
 
 def test_a_playbook_works_from_another_folder_without_ansible_cfg(tmp_path: Path) -> None:
