@@ -17,6 +17,7 @@ venv_works() {  # takes a folder; fails after a move of the checkout, and if PYT
 create_venv() {
   local python=''
   if ! venv_works "$1"; then
+    [ ! -L "$1" ] || fail "$1 is a link, and its target is no environment of this checkout; remove the link"
     provide_python
     say "a virtual environment with $("$python" -V) into $1"
     keep_old "$1"

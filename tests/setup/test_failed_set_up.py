@@ -78,6 +78,14 @@ def test_an_environment_for_another_python_replaces_the_old_one_only_if_it_works
     assert contents(checkout) == before
 
 
+def test_a_linked_environment_of_another_checkout_is_not_emptied(checkout: Path) -> None:
+    (checkout / ".venv/pyvenv.cfg").write_text("command = python -m venv /elsewhere/.venv\n")
+    (checkout / ".venv").symlink_to((checkout / ".venv").rename(checkout.parent / "elsewhere"))
+    before = contents(checkout)
+    done = set_up(checkout)
+    assert (done.returncode, ".venv is a link" in done.stderr, contents(checkout)) == (1, True, before)
+
+
 @pytest.mark.root
 def test_a_file_of_root_deep_in_the_environment_is_named_before_any_change(checkout: Path) -> None:
     subprocess.run(("chown", "-R", "54321", checkout), check=True)
