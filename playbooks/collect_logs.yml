@@ -31,11 +31,12 @@
         ansible_become: false
         ansible_connection: local
       block:
-        - name: Create the log folder
+        - name: Create the log folder  # one that exists keeps its mode
           ansible.builtin.file:
             path: "{{ collect_logs_path }}"
             state: directory
             mode: "0755"
+          when: collect_logs_path is not directory
           run_once: true
 
         - name: Save the journal

@@ -1,6 +1,6 @@
 # Removes the service and ALL ITS DATA from all hosts: ansible-playbook playbooks/destroy.yml -e destroy_confirm=yes
 # It also removes the certificate authority from this machine, unless you use --limit or a host is down.
-# A certificate authority that another inventory may use stays. So does every folder without a marker of the service.
+# A certificate authority that another inventory may use stays. So do all files that the service has not created.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
 
@@ -56,6 +56,7 @@
           - "removed    the service, from {{ ansible_play_hosts | join(', ') }}"
           - "data       {{ destroy_not_found if destroy_empty | length > 0 else 'removed' }}"
           - "CA         {{ destroy_ca if pki_ca.path is defined else 'kept for the remaining hosts' }}"
+          - "others     {{ destroy_others if destroy_shared | length > 0 else 'no other files found' }}"
           - "next       {{ destroy_again if destroy_left | length > 0 else destroy_deploy }}"
       run_once: true
       when: not ansible_check_mode
@@ -65,6 +66,10 @@
              | rejectattr('cluster_seen.has_data') | map(attribute='inventory_hostname') }}
         destroy_not_found: >-
           none found on {{ destroy_empty | join(', ') }}: if a disk is not mounted there, mount it and run this again
+        destroy_shared: >-
+          {{ ansible_play_hosts | map('extract', hostvars) | selectattr('cluster_deleted.stdout', 'search', 'kept /')
+             | map(attribute='inventory_hostname') + (['this machine'] if pki_ca.others | default([]) else []) }}
+        destroy_others: "files that the service has not created stay on {{ destroy_shared | join(', ') }}; see above"
         destroy_ca: >-
           {{ 'removed' if pki_ca is changed and not pki_ca.kept else 'not removed: other inventories may use it' }}
         destroy_again: "run this again when {{ destroy_left | join(', ') }} can be reached: the data is still there"

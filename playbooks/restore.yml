@@ -103,7 +103,7 @@
       vars:
         master_copy_src: "{{ restore_path }}"
         master_upload_mb: "{{ restore_file.stat.size // 1048576 + 1 }}"
-        master_copy_dest: "{{ restore_held.data }}/backup.db"
+        master_copy_dest: "{{ restore_held.data }}/.tinysns-upload"
         master_copy_command: >-
           /usr/local/bin/sns restore prepare --cluster {{ restore_plan.cluster_id }}
           --begin {{ restore_plan.applied_index }}

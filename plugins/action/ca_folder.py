@@ -13,6 +13,8 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
+from ..plugin_utils import own_names
+
 _RECORD = "inventories"
 _UNKNOWN = "(unknown)"
 
@@ -28,11 +30,14 @@ class ActionModule(ActionBase):
         owner = CaOwner(set(map(Path, arguments["inventory_files"])), set(map(Path, arguments["sources"])))
         try:
             folder = owner.find(Path(arguments["folder"]), Path(arguments["root"]), arguments["trusted"])
+            if arguments["state"] == "found":
+                _require_marker(folder)
             if state in ("claimed", "exclusive"):
                 owner.claim(folder, exclusive=state == "exclusive")
             elif state == "absent":
                 result["changed"] = owner.release(folder)
-                result["kept"] = folder.exists()
+                result["kept"] = bool(_users(folder))
+                result["others"] = [f"kept {line}" for line in own_names.named(_others(folder))]
         except OSError as error:
             raise AnsibleActionFail(f"cannot use the CA folder: {error}; check its owner, or set pki_folder") from None
         return result | {"path": str(folder)}
@@ -65,13 +70,19 @@ class CaOwner:
         return _unused(bases[0], self._path.parent.name)
 
     def claim(self, folder: Path, *, exclusive: bool = False) -> None:
+        _require_marker(folder)
         users = _users(folder)
         others = users - {self._entry(folder)}
+        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if not _others(folder):
+            folder.chmod(0o700)
         if exclusive and others:
-            _write_users(shutil.copytree(folder, _unused(folder, "shared")), others)
+            (copy := _unused(folder, "shared")).mkdir(mode=0o700)
+            for name in own_names.entries("ca", folder).own:
+                shutil.copy2(folder / name, copy)
+            _write_users(copy, others)
             _write_users(folder, {self._entry(folder)})
         elif users == others:
-            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             _write_users(folder, users | {self._entry(folder)})
 
     def release(self, folder: Path) -> bool:
@@ -83,7 +94,7 @@ class CaOwner:
         elif folder.is_symlink():
             folder.unlink()
         else:
-            shutil.rmtree(folder)
+            own_names.remove("ca", folder)
         return True
 
     def _uses(self, folder: Path) -> bool:
@@ -93,6 +104,17 @@ class CaOwner:
         """Relative paths, so that the checkout can move. Inventories can link to one file, so only folders resolve."""
         paths = (os.path.relpath(file.parent.resolve() / file.name, folder.resolve()) for file in self._files)
         return " ".join(sorted(paths))
+
+
+def _require_marker(folder: Path) -> None:
+    """A new CA would overwrite the files of another program. Our folder has its record, or a whole CA."""
+    found = [name for name in ("ca.pem", "ca.key") if (folder / name).exists()]
+    if len(found) == 1 and not (folder / _RECORD).exists():
+        raise AnsibleActionFail(f"{folder} has {found[0]}, but no whole CA: move that file away, or set pki_folder")
+
+
+def _others(folder: Path) -> list[Path]:
+    return [folder / name for name in own_names.entries("ca", folder).others] if folder.is_dir() else []
 
 
 def _cas(folder: Path) -> list[str]:

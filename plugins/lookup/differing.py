@@ -15,6 +15,7 @@ name: differing
 short_description: Select the files and folders that differ from those on the host
 description:
   - Compares content, owner and mode with C(cluster_seen.files), and needs no connection.
+  - A folder that holds entries of others never differs. It keeps its owner and its mode.
   - Use it as the loop of C(template) and C(file). These start programs on the host even for an unchanged file.
 options:
   _terms:
@@ -30,8 +31,10 @@ _list:
 
 class LookupModule(LookupBase):
     def run(self, terms: list[dict[str, str]], variables: Any = None, **kwargs: Any) -> list[dict[str, str]]:
-        wanted = [{"owner": "root", **entry, "sha256": self._sha256(entry.get("src"), variables)} for entry in terms]
-        return [entry for entry in wanted if differs(entry, variables["cluster_seen"]["files"].get(entry["dest"]))]
+        seen = variables["cluster_seen"]
+        ours = [entry for entry in terms if entry["dest"] not in seen["shared"]]
+        wanted = [{"owner": "root", **entry, "sha256": self._sha256(entry.get("src"), variables)} for entry in ours]
+        return [entry for entry in wanted if differs(entry, seen["files"].get(entry["dest"]))]
 
     def _sha256(self, source: str | None, variables: Any) -> str:
         try:

@@ -10,7 +10,8 @@ options:
     description:
       - V(found) changes nothing. V(claimed) records that this inventory uses the folder.
       - V(exclusive) also gives other inventories that use the folder a copy, because this one will replace the CA.
-      - V(absent) removes the record, and the folder unless others may use it. The result has C(kept).
+      - V(absent) removes the record, and the CA unless others may use it. The result has C(kept), and C(others) for
+        the files of others, which stay.
     choices: [found, claimed, exclusive, absent]
   folder: {description: The setting C(pki_folder)., type: path}
   root: {description: The folder that holds the default folders., type: path}

@@ -32,7 +32,7 @@ from tests.ansible.test_preflight import FOUNDED
 PLUGINS = Path(__file__).with_name("stand_in_plugins")
 RELEASE = {"id": "0123456789ab", "built": False}
 PORTS = {"address": 3011, "peers": 3013}
-DELETION = "remove_folder data /"  # in the command that deletes the data
+DELETION = " data /srv/data/tinysns"  # in the command that deletes the data
 WRONG_PASSWORD = "a wrong password"  # in place of a command that sudo has refused
 # Before 2.19, a template returns text if its result has such values. So no variable may hold those of a whole host.
 OF_OTHER_ROLES = {"bought": datetime.date(2020, 1, 1), "needs_facts": "{{ ansible_facts.fqdn }}"}
@@ -158,7 +158,7 @@ class StandIns:
             "service_python": {"path": "/usr/bin/python3", "version": "3.11"},
             "machine": "x86_64", "node": node, "addresses": [_address(node)], "members": members, "runs": True,
             "units": ["tinysns-slave", "tinysns-router"][: 2 if node == 1 else 1], "has_backup_router": node != 1,
-            "has_user": True, "has_data": True, "missing_packages": [], "releases": [RELEASE["id"]], "files": {},
+            "has_user": True, "missing_packages": [], "releases": [RELEASE["id"]], "files": {},
             "client": {}, "tls": tls, "wants_tls": tls, "upgrading": False,
             "can_go_back": True, "release": "earlier", "runs_old_release": False, "saved_old_release": False,
         }  # fmt: skip

@@ -1,16 +1,15 @@
 """Each inventory has its own CA folder, and never deletes or replaces the CA of another one."""
 
-import runpy
 import shutil
 from pathlib import Path
 
 import pytest
 import yaml
+from ansible.errors import AnsibleActionFail
 
+from plugins.action.ca_folder import CaOwner
 from tests import certificates
 from tests.ansible.playbook import REPOSITORY, play
-
-CaOwner = runpy.run_path(str(REPOSITORY / "plugins/action/ca_folder.py"))["CaOwner"]
 
 
 def trusted(folder: Path) -> list[str]:
@@ -85,6 +84,21 @@ def test_a_shared_pki_folder_is_deleted_with_its_last_user(tmp_path: Path) -> No
         assert folder.exists()
         owner.release(folder)
     assert not folder.exists()
+
+
+def test_a_folder_with_other_files_keeps_them_and_its_mode(tmp_path: Path) -> None:
+    owner, folder = CaOwner([tmp_path / "hosts.yml"]), tmp_path / "secrets"
+    folder.mkdir()
+    folder.chmod(0o755)
+    (folder / "web.key").touch()
+    owner.claim(folder)
+    certificates.make(folder, "a.master")
+    assert (folder / "ca.key").stat().st_mode & 0o777 == 0o600
+    assert owner.release(folder)
+    assert ([path.name for path in folder.iterdir()], folder.stat().st_mode & 0o777) == (["web.key"], 0o755)
+    (folder / "ca.pem").write_text("of a web server")
+    with pytest.raises(AnsibleActionFail, match=r"has ca\.pem, but no whole CA"):
+        owner.claim(folder)
 
 
 def test_a_checkout_can_move(tmp_path: Path) -> None:

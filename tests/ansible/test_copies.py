@@ -135,7 +135,7 @@ def test_a_restore_keeps_the_reserve_and_leaves_no_upload(host: Host) -> None:
     assert "the upload is damaged" in host.run("restore.yml", "-e", f"restore_from={file}").prose
     assert os.listdir(host.data) == ["state"]
     host.set_reserve(MORE_THAN_ANY_DISK_MB)
-    (host.data / "backup.db").write_text("of an interrupted restore")
+    (host.data / ".tinysns-upload").write_text("of an interrupted restore")
     assert "must stay free for the master" in host.run("restore.yml", "-e", f"restore_from={file}").prose
     assert os.listdir(host.data) == ["state"]
     assert os.listdir(host.room) == []

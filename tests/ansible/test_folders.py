@@ -1,19 +1,32 @@
-"""Root deletes only folders that have a marker of the service (roles/cluster/files/folders.sh)."""
+"""Playbooks delete only the names that the service creates (plugins/plugin_utils/own_names.py)."""
 
+import os
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
-from tests.ansible.playbook import REPOSITORY
+from plugins.plugin_utils import own_names
+from tests.storage.releases import HOSTS, RELEASES, unpack
 
-FUNCTIONS = (REPOSITORY / "roles/cluster/files/folders.sh").read_text()
 CLUSTER = '{"cluster_id": "c1", "node": 1}'
+LOG = "log/0000000000000001.raftlog"
+OLD = "replaced-4e0c0483-416a-53e1-907a-ad9dd0d8e642"
+OURS = {
+    "data": {"cluster.json": CLUSTER, LOG: "", "state/7b/sns.db": "", f"{OLD}/{LOG}": "", "restoring/sns.db": ""},
+    "config": {"client.toml": "# written by ansible\nrouters = []\n", "tls/ca.pem": ""},
+    "runtime": {"master.lock": ""},
+    "release": {"site/half-unpacked": ""},
+    "releases": {"0123456789ab/zz-complete": "", "0123456789ab/site/a/b.py": "", ".unpacking/tinysns/a": ""},
+    "ca": {"inventories": "", "ca.key": "", "h1.example.master.pem": ""},
+}  # fmt: skip
 
 
-def call(*words: object, before: str = "") -> subprocess.CompletedProcess[str]:
-    command = ["sh", "-c", f'{FUNCTIONS}\n{before}\n"$@"', "sh", *map(str, words)]
-    return subprocess.run(command, capture_output=True, text=True, check=False)
+def remove(kind: str, folder: Path) -> list[str]:
+    """Run the script as a host does, and return its lines."""
+    command = (sys.executable, "-I", "-S", own_names.__file__, "remove", kind, folder)
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
 
 
 def fill(folder: Path, files: dict[str, str]) -> Path:
@@ -23,70 +36,91 @@ def fill(folder: Path, files: dict[str, str]) -> Path:
     return folder
 
 
+def files_in(folder: Path) -> set[str]:
+    return {str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_file()}
+
+
 @pytest.mark.parametrize(
     ("kind", "files"),
     [
-        ("data", {"cluster.json": CLUSTER, "log/1": ""}),
+        *OURS.items(),
         ("data", {"invitation.json": '{"cluster_id": "c1"}'}),
         ("data", {"cluster.json": "damaged", "incarnation": "7"}),
-        ("config", {"client.toml": "# written by ansible\nrouters = []\n", "tls/ca.pem": ""}),
-        ("runtime", {"master.lock": ""}),
-        ("release", {"site/half-unpacked": ""}),
     ],
 )
-def test_a_folder_with_a_marker_is_removed(tmp_path: Path, kind: str, files: dict[str, str]) -> None:
-    folder = fill(tmp_path / "0123456789ab", files)
-    assert call("foreign_file", kind, folder).stdout == ""
-    assert call("remove_folder", kind, folder).stdout == f"removed {folder}\n"
+def test_a_folder_with_only_our_names_is_removed(tmp_path: Path, kind: str, files: dict[str, str]) -> None:
+    folder = fill(tmp_path / "ours", files)
+    assert remove(kind, folder) == [f"removed {folder}"]
     assert not folder.exists()
-    again = call("remove_folder", kind, folder)
-    assert (again.returncode, again.stdout) == (0, "")
+    assert remove(kind, folder) == []
 
 
 @pytest.mark.parametrize(
-    ("kind", "file"),
+    ("kind", "others"),
     [
-        ("data", "dpkg/status"),
-        ("data", "cluster.json"),
-        ("config", "client.toml"),
-        ("runtime", "x"),
-        ("release", "site/x"),
+        ("data", ["backup.db", "cluster.json.bak", "log/syslog", "state/7b/copy.db", f"{OLD}/notes", "rolled_back/a"]),
+        ("data", ["state.bak/0/sns.db", f"{OLD}.bak/cluster.json", "restoring/plan.txt", "state/2024"]),
+        ("config", ["tls/web.pem", "nginx.conf", "master.toml.orig"]),
+        ("runtime", ["other.pid"]),
+        ("releases", ["0123456789ab/notes", "0123456789ab.bak/zz-complete", "README.md"]),
+        ("ca", ["id_ed25519", "ca.key.bak"]),
     ],
 )
-def test_a_folder_of_another_program_stays(tmp_path: Path, kind: str, file: str) -> None:
+def test_other_entries_stay_at_every_depth_and_are_named(tmp_path: Path, kind: str, others: list[str]) -> None:
+    folder = fill(tmp_path / "shared", OURS[kind] | dict.fromkeys(others, "mine"))
+    removed, *kept = remove(kind, folder)
+    assert (removed, files_in(folder)) == (f"removed {folder}", set(others))
+    assert len(kept) == len(others)
+    assert all(f"kept {folder}/{other}".startswith(tuple(kept)) for other in others)
+    assert remove(kind, folder) == kept
+    assert own_names.unmarked_file(kind, folder, own_names.entries(kind, folder).own) == ""  # a deploy can follow
+
+
+@pytest.mark.parametrize(
+    ("kind", "file"), [("data", "cluster.json"), ("data", "state/current"), ("config", "tls/ca.pem")]
+)
+def test_our_names_without_a_marker_belong_to_another_program(tmp_path: Path, kind: str, file: str) -> None:
     folder = fill(tmp_path / "other", {file: "{}"})
-    assert call("foreign_file", kind, folder).stdout == f"{Path(file).parts[0]}\n"
-    assert call("remove_folder", kind, folder).stdout == ""
-    assert (folder / file).exists()
+    assert remove(kind, folder) == [f"kept {folder / Path(file).parts[0]}"]
+    assert files_in(folder) == {file}
+    assert own_names.describe("nobody", {"data": tmp_path / "none", kind: folder})["foreign"][f"tinysns_{kind}"] == file
 
 
-def test_an_interrupted_removal_keeps_the_marker_and_continues(tmp_path: Path) -> None:
-    folder = fill(tmp_path / "data", {"cluster.json": CLUSTER, "log/1": "", "state/current": ""})
-    failing = fill(tmp_path / "bin", {"rm": '#!/bin/sh\n/bin/rm "$@"\n[ "$1" = -f ]\n'})  # after the first folders
-    (failing / "rm").chmod(0o755)
-    assert call("remove_folder", "data", folder, before=f"PATH={failing}:$PATH").returncode != 0
-    assert [path.name for path in folder.iterdir()] == ["cluster.json"]
-    assert call("remove_folder", "data", folder).returncode == 0
-    assert not folder.exists()
+def test_any_number_of_any_names_gives_a_few_plain_lines(tmp_path: Path) -> None:
+    odd = ["\nremoved x", os.fsdecode(b"0\xff")]
+    lines = remove("runtime", fill(tmp_path, dict.fromkeys([*odd, *(f"a{n}" for n in range(100))], "")))
+    assert (lines[:2], lines[-1]) == ([f"kept '{tmp_path}/\\nremoved x'", f"kept {tmp_path}/0\\xff"], "kept 92 more")
+
+
+@pytest.mark.parametrize("kind", ["data", "config"])
+def test_a_removal_that_is_interrupted_at_any_step_continues(tmp_path: Path, kind: str) -> None:
+    for done in range(len(own_names.entries(kind, fill(tmp_path / "whole", OURS[kind])).own)):
+        folder = fill(tmp_path / str(done), OURS[kind])
+        for name in own_names.entries(kind, folder).own[:done]:
+            (os.rmdir if name.endswith("/") else os.unlink)(folder / name)
+        assert own_names.remove(kind, folder) == (True, [])
+        assert not folder.exists()
 
 
 def test_a_link_in_the_folder_is_not_followed(tmp_path: Path) -> None:
-    folder, other = fill(tmp_path / "data", {"cluster.json": CLUSTER}), fill(tmp_path / "other", {"file": ""})
-    (folder / "link").symlink_to(other)
-    call("remove_folder", "data", folder)
-    assert not folder.exists()
-    assert (other / "file").exists()
+    folder, other = fill(tmp_path / "data", {"cluster.json": CLUSTER}), fill(tmp_path / "other", {"current": ""})
+    (folder / "state").symlink_to(other)
+    assert remove("data", folder) == [f"removed {folder}", f"kept {folder}/state"]
+    assert (folder / "state/current").exists()
 
 
 def test_a_folder_that_is_a_link_is_emptied_and_keeps_its_place(tmp_path: Path) -> None:
-    target = fill(tmp_path / "disk/data", {"cluster.json": CLUSTER, "log/1": "", "../neighbour": ""})
+    target = fill(tmp_path / "disk/data", OURS["data"] | {"../neighbour": ""})
     (tmp_path / "link").symlink_to(target)
-    assert call("remove_folder", "data", tmp_path / "link").returncode == 0
+    remove("data", tmp_path / "link")
     assert (tmp_path / "link").readlink() == target
     assert sorted(path.name for path in target.parent.rglob("*")) == ["data", "neighbour"]
 
 
-def test_a_link_to_the_files_of_another_program_stays_with_them(tmp_path: Path) -> None:
-    (tmp_path / "link").symlink_to(fill(tmp_path / "other", {"file": ""}))
-    assert call("remove_folder", "data", tmp_path / "link").stdout == ""
-    assert (tmp_path / "link/file").exists()
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_list_has_all_names_in_the_recorded_data(tmp_path: Path, release: str) -> None:
+    unpack(release, tmp_path)
+    for host in HOSTS:
+        data = tmp_path / host / "data"
+        assert own_names.remove("data", data) == (True, [])
+        assert not data.exists()

@@ -23,6 +23,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 UNIT = "/etc/systemd/system/tinysns-slave.service"
 RELEASES, CONFIG = "/opt/tinysns", "/etc/tinysns"
 STOP, START = "systemctl stop tinysns-slave", "systemctl start tinysns-slave"
+OLD, KEPT = f"{RELEASES}/{12 * '0'}", f"{RELEASES}/{12 * '1'}"  # two more releases
 
 
 def deploy(*arguments: str) -> Outcome:
@@ -112,10 +113,10 @@ def installed_files(service: Service) -> list[str]:
 def interrupt_an_upgrade(service: Service) -> None:
     """Leave what the upgrade of an old release would. The release that it has saved has another schema."""
     left_behind = f"""
-        mkdir -p {RELEASES}/old {RELEASES}/notes {RELEASES}/kept/site/tinysns/storage
-        touch {RELEASES}/old/zz-complete {RELEASES}/kept/zz-complete {RELEASES}/notes/mine {CONFIG}/upgrading
-        echo SCHEMA_VERSION = 0 > {RELEASES}/kept/site/tinysns/storage/schema.py
-        echo PYTHONPATH={RELEASES}/kept/site > {CONFIG}/previous.tar"""
+        mkdir -p {OLD}/site {RELEASES}/notes {KEPT}/site/tinysns/storage
+        touch {OLD}/zz-complete {KEPT}/zz-complete {RELEASES}/notes/mine {CONFIG}/upgrading
+        echo SCHEMA_VERSION = 0 > {KEPT}/site/tinysns/storage/schema.py
+        echo PYTHONPATH={KEPT}/site > {CONFIG}/previous.tar"""
     service.on_all(f"sudo sh -ec '{left_behind}'")
 
 
@@ -140,8 +141,8 @@ def test_a_dry_run_reports_edits_and_a_deploy_repairs_them_and_changes_no_more(d
     assert "PRIVATE KEY" not in outcome.output
     assert installed_files(service) == as_deployed
     assert [old != new for old, new in zip(pids, slave_pids(service), strict=True)] == [False, True, False, False]
-    service.on_all(f"test ! -e {RELEASES}/old && test ! -e {CONFIG}/upgrading")
-    service.on_all(f"test -e {RELEASES}/kept && test -e {RELEASES}/notes/mine")
+    service.on_all(f"test ! -e {OLD} && test ! -e {CONFIG}/upgrading")
+    service.on_all(f"test -e {KEPT} && test -e {RELEASES}/notes/mine")
 
 
 def test_a_lost_disk_is_replaced_and_then_its_host_and_the_router_move(disposable: Service, tmp_path: Path) -> None:

@@ -71,8 +71,10 @@ def test_a_cluster_loses_no_post_in_its_whole_life(lab: Lab, tmp_path: Path, ste
             pass  # the new cluster accepts posts
 
         step("destroy")
-        refuse_a_foreign_folder(service, hosts)
-        play("playbooks/destroy.yml", "-i", hosts, "-e", "destroy_confirm=yes").succeeded()
+        service.as_root("h3", f"touch {DATA}/tinysns/thesis")  # test_other_files.py has all folders and playbooks
+        destroyed = play("playbooks/destroy.yml", "-i", hosts, "-e", "destroy_confirm=yes").succeeded()
+        assert f"kept {DATA}/tinysns/thesis" in destroyed.prose
+        service.as_root("h3", f"rm {DATA}/tinysns/thesis", f"rmdir {DATA}/tinysns")
         left = f"pgrep -l tinysns; find {DATA} /etc /opt /usr/local -name 'tinysns*' -o -name 'sns*' 2>/dev/null; true"
         assert {service.on(host, left) for host in HOSTS} == {"/etc/systemd/system/tinysns-.service.d\n"}  # the lab's
 
@@ -110,15 +112,6 @@ def upgrade_and_roll_back(service: Service, load: Load, hosts: str, newer: Path)
     assert releases() == before
     assert "level 5," in play("playbooks/finish_upgrade.yml", "-i", hosts).succeeded().prose
     assert service.on("h1", "sudo find /etc/tinysns -name previous.tar") == ""
-
-
-def refuse_a_foreign_folder(service: Service, hosts: str) -> None:
-    """One folder without a marker keeps destroy.yml from changing any host."""
-    with service.changed("h3", "mkdir /srv/other; touch /srv/other/thesis", "rm /srv/other/thesis; rmdir /srv/other"):
-        refused = play("playbooks/destroy.yml", "-i", hosts, "-e", "destroy_confirm=yes tinysns_data=/srv/other")
-    assert (refused.status != 0, refused.changed) == (True, {}), refused.output
-    assert "h3: tinysns_data is /srv/other" in refused.prose
-    assert "(thesis)" in refused.prose
 
 
 def restore(service: Service, hosts: str, backup: Path) -> None:

@@ -82,10 +82,12 @@ def test_the_name_of_a_file_says_what_it_cuts(cuts: Cuts, name: str, stopped: se
     assert {a + b for a in "123" for b in "123" if cuts.find(f"h{a}", f"h{b}")} == stopped
 
 
-def test_a_folder_is_no_cut(cuts: Cuts) -> None:
+def test_a_folder_or_another_file_is_no_cut_and_stays(cuts: Cuts) -> None:
     (cuts.folder / "h1").mkdir()
+    (cuts.folder / "h264.mp4").touch()
     assert cuts.read() == {}
     cuts.remove_all()
+    assert len(list(cuts.folder.iterdir())) == 2
 
 
 async def test_neither_data_nor_the_end_of_a_connection_crosses_a_cut(pair: Pair) -> None:

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import tempfile
 import threading
 import time
 from collections.abc import Callable
@@ -204,11 +205,12 @@ async def test_a_receiver_gets_a_keepalive_each_time_the_snapshot_has_grown(
 
 def test_a_copy_that_a_crash_left_half_made_is_removed_at_the_next_start(tmp_path: Path, state: StateMachine) -> None:
     folder = settings(tmp_path).data / "state"
-    (folder / "outgoing-1").mkdir()
-    (folder / "outgoing-1/copy.db").write_bytes(b"half")
+    left = Path(tempfile.mkdtemp(prefix="outgoing-", dir=folder))  # as snapshot_sender.py names it
+    (left / "copy.db").write_bytes(b"half")
+    (folder / "outgoing-mail").mkdir()
     state.close()
     StateMachine.open(folder, "c1").close()
-    assert not (folder / "outgoing-1").exists()
+    assert [path.name for path in folder.glob("outgoing-*")] == ["outgoing-mail"]
 
 
 @pytest.mark.parametrize(

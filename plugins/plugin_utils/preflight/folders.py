@@ -1,20 +1,40 @@
-"""Finds folders that the service must not take or delete."""
+"""Finds folders that the service must not take, and data that it must not delete."""
 
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from ..members.disks import misplaced
 from ..members.variables import host_from
-from .settings import Values, is_shared
+from .settings import Values
 
 Facts = Mapping[str, Any]
 """The description of one host, as roles/cluster/files/describe_host.py prints it."""
 
 
-def foreign(settings: Values, facts: Facts, name: str) -> Iterator[str]:
-    """Check that the folder is empty or has the marker of the service, because destroy.yml removes its contents."""
-    if other := facts["foreign"][name]:
-        yield f"{name} is {settings[name]}, which contains other files ({other}); it must be a folder of its own."
+def problems(settings: Values, facts: Facts, is_member: bool) -> Iterator[str]:
+    """Find files that the service would overwrite, and folders with other files that would need a new owner."""
+    config, data, user = (str(settings[name]) for name in ("tinysns_config", "tinysns_data", "tinysns_user"))
+    for name in ("tinysns_config", "tinysns_data"):
+        if file := facts["foreign"][name]:
+            yield (
+                f"{name} is {settings[name]}, which has {file} but no marker of the service: move that away, or use"
+                " another folder."
+            )
+    below, releases = f"{facts['data_target']}/tinysns", f"{settings['release_root']}/tinysns"
+    way_to_data = f"set tinysns_data to {below}" if facts["data_target"] == data else f"link to {below}"
+    wanted = [  # a folder, the owner that it needs, and the way out
+        (config, "root", f"set tinysns_config to {config}/tinysns"),
+        (f"{config}/tls", "root", f"set tinysns_config to {config}/tinysns"),
+        (releases, "root", f"set release_root to {releases}"),
+        (data, user, way_to_data + (", and move the service's files there" if facts["has_data"] else "")),
+    ]
+    if is_member:  # systemd would give all files in it to the user
+        wanted.append((f"/run/{settings['tinysns_runtime']}", user, "set tinysns_runtime to another name"))
+    for folder, owner, remedy in wanted:
+        found = facts["shared"].get(folder)
+        if found and found["owner"] != owner and not (folder == data and found["is_writable"]):
+            real = facts["data_target"] if folder == data else folder
+            yield f"{real} belongs to {found['owner']}, and has other files ({found['entry']}): {remedy}."
 
 
 def misplaced_data(facts: Mapping[str, Facts], names: Collection[str], replaced: Collection[str] = ()) -> list[str]:
@@ -52,17 +72,6 @@ def _destroy(settings: Values, facts: Facts) -> Iterator[str]:
             " 3.9 or newer in tinysns_python."
         )
         return
-    for name in ("tinysns_config", "tinysns_data"):
-        if other := facts["foreign"][name]:
-            yield (
-                f"{name} is {settings[name]}, which has files ({other}) but no marker of the service. Nothing was"
-                " removed: correct the setting, or empty that folder yourself."
-            )
-    if facts["data_target"] != settings["tinysns_data"] and is_shared(facts["data_target"]):
-        yield (
-            f"{settings['tinysns_data']} leads to {facts['data_target']}, which may have other files. Nothing was"
-            " removed: delete the data and the link yourself."
-        )
     if facts["stranded"]:
         yield (
             f"tinysns_data is {settings['tinysns_data']}, and the data is in {facts['stranded']}. Nothing was removed:"

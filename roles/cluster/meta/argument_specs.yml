@@ -92,7 +92,7 @@ argument_specs:
       tinysns_config:
         type: path
         default: /etc/tinysns
-        description: Folder for configuration and certificates; it must contain nothing else
+        description: Folder for configuration and certificates
         example: /etc/sns
       tinysns_data:
         type: path

@@ -1,8 +1,8 @@
-# Part of playbooks/destroy.yml. It checks the folders of all hosts before it changes one.
+# Part of playbooks/destroy.yml. It checks the data of all hosts before it changes one.
 - name: Inspect the hosts
   ansible.builtin.import_tasks: inspect.yml
 
-- name: Check that the folders belong to the service
+- name: Check that the data belongs to this cluster
   ansible.builtin.import_tasks: check.yml
   vars:
     cluster_purpose: destroy

@@ -1,4 +1,4 @@
-# Removes the service and its data from a host. It deletes no folder without a marker of the service.
+# Removes the service and its data from a host.
 - name: Stop and disable the units
   ansible.builtin.systemd_service:
     name: "{{ item }}"
@@ -14,7 +14,7 @@
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent
-  loop: "{{ cluster_system_files | select('in', cluster_seen.files) }}"
+  loop: "{{ cluster_system_files | select('in', cluster_seen.files) + ['/run/tinysns-restart'] }}"
 
 - name: Reload systemd
   ansible.builtin.systemd_service:
@@ -22,18 +22,8 @@
   when: cluster_seen.units | length > 0
 
 - name: Remove the data, the settings and the releases
-  ansible.builtin.shell:
-    cmd: |
-      {{ cluster_folder_functions }}
-      set -e
-      rm -f /run/tinysns-restart
-      remove_folder runtime /run/{{ tinysns_runtime }}
-      remove_folder data {{ tinysns_data }}
-      remove_folder config {{ tinysns_config }}
-      for release in {{ release_root }}/tinysns/*; do
-        if is_marked release "$release"; then remove_folder release "$release"; fi
-      done
-      rm -rf --one-file-system {{ cluster_unpacking }}
-      remove_folder empty {{ release_root }}/tinysns
-  register: cluster_removed
-  changed_when: cluster_removed.stdout != ''
+  ansible.builtin.import_tasks: delete.yml
+  vars:
+    cluster_deleted_folders: >-
+      runtime /run/{{ tinysns_runtime }} data {{ tinysns_data }} config {{ tinysns_config }}
+      releases {{ release_root }}/tinysns

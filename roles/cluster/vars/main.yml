@@ -6,9 +6,14 @@ cluster_unpacking: "{{ release_root }}/tinysns/.unpacking"  # holds a release un
 cluster_python: "{{ cluster_seen.service_python.path or release_path ~ '/python/bin/python3' }}"
 
 # Programs that tasks run on the hosts.
-cluster_folder_functions: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/folders.sh') }}"
+cluster_own_names: >-
+  {{ tinysns_python | quote }} -I -X utf8 -c
+  {{ lookup('ansible.builtin.file', role_path ~ '/../../plugins/plugin_utils/own_names.py') | quote }}
 cluster_room_functions: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/room.sh') }}"
 cluster_outdated_program: "{{ lookup('ansible.builtin.file', role_path ~ '/../cluster/files/outdated.py') }}"
+
+# The entries that delete.yml has left.
+cluster_kept: "{{ cluster_deleted.stdout_lines | default([]) | select('match', 'kept ') | list }}"
 
 # The files of the service outside its own folders, and the folders of those that a host may lack.
 cluster_system_files:

@@ -18,12 +18,11 @@
     state: absent
 
 - name: Delete the data
-  ansible.builtin.shell:
-    cmd: |
-      {{ cluster_folder_functions }}
-      remove_folder data {{ tinysns_data }}
-  register: members_deleted
-  changed_when: members_deleted.stdout != ''
+  ansible.builtin.import_role:
+    name: tinysns.cluster.cluster
+    tasks_from: delete.yml
+  vars:
+    cluster_deleted_folders: data {{ tinysns_data }}
 
 - name: Inspect the host again
   ansible.builtin.import_role:

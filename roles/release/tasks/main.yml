@@ -1,5 +1,5 @@
 # build.yml runs earlier, on the control machine. prune.yml runs at the end of a deploy.
-# The file `zz-complete` of a release has the checksum of all its other files, with their names, owners and modes.
+# The file `zz-complete` of a release has the checksum of its other files, with their names, owners and modes.
 - name: Compare the installed release with its checksum
   tinysns.cluster.run_script:
     script: cd {{ release_path }} && [ "$({{ release_checksum }})" = "$(cat zz-complete)" ]
@@ -62,9 +62,15 @@
           {{ release_checksum }} >../checksum
           mv ../checksum zz-complete
           sync --file-system .
-          [ ! -e {{ release_path }} ] || mv -T {{ release_path }} ../damaged
-          mv -T "$PWD" {{ release_path }}
-          sync {{ release_path | dirname }}
+          mkdir -p {{ release_path }}  # that of a damaged release can hold other files
+          rm -f {{ release_path }}/zz-complete
+          chown --reference=. {{ release_path }}
+          chmod "0$(stat --format=%04a .)" {{ release_path }}
+          for part in {{ release_parts }} zz-complete; do
+            [ ! -e {{ release_path }}/$part ] || mv -T {{ release_path }}/$part ../damaged-$part
+            mv -T $part {{ release_path }}/$part
+          done
+          sync {{ release_path }} {{ release_path | dirname }}
       changed_when: true
   always:
     - name: Remove the folder for unpacking

@@ -16,5 +16,7 @@ release_build: >-
   {{ release_builds.results | selectattr('item', 'eq', [cluster_seen.service_python.version, cluster_seen.machine])
      | first }}
 
-# Prints one checksum for the current folder.
-release_checksum: tar --create --file=- --format=gnu --sort=name --mtime=@0 --exclude=./zz-complete . | sha256sum
+# The folders of a release, and a command that prints one checksum for them and the current folder.
+release_parts: "{{ 'site' if cluster_seen.service_python.path else 'python site' }}"
+release_checksum: >-
+  tar --create --file=- --format=gnu --sort=name --mtime=@0 --no-recursion . --recursion {{ release_parts }} | sha256sum

@@ -33,10 +33,11 @@ def back_up(config: Path, file: Path, at_least_index: int) -> dict[str, object]:
 def restore(config: Path, phase: str, cluster_id: str, begin_index: int, file: Path | None) -> dict[str, object]:
     """Run a phase of master/restoring.py, and describe the data of this host. Raise click.ClickException.
 
-    If the process runs as root, it switches to the owner of the data folder.
+    If the process runs as root, it switches to the owner of the data. Its folder can belong to another user.
     """
     master = host_settings(config / "master.toml", MasterSettings)
-    owner = master.data.stat()
+    identities = (master.data / name for name in ("cluster.json", "invitation.json"))
+    owner = next(filter(os.path.exists, identities), master.data).stat()
     if os.geteuid() == 0:
         if file is not None:
             os.chown(file, owner.st_uid, owner.st_gid)

@@ -61,7 +61,6 @@ def _make() -> None:
     folder: Path = arguments.folder
     os.umask(0o077)
     folder.mkdir(parents=True, exist_ok=True)
-    folder.chmod(0o700)
     made = []
     if not ((folder / "ca.key").exists() and (folder / "ca.pem").exists()):
         _create_ca(folder)

@@ -8,12 +8,14 @@ Clients reach all hosts. network.py carries the cuts out, and adds a line to the
 """
 
 import os
+import re
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 _ONE_WAY = "to-"
+_NAME = re.compile(rf"({_ONE_WAY})?h\d+([, ].*)?")
 _MAX_FILE_BYTES = 4096
 
 
@@ -37,11 +39,12 @@ class Cuts:
         self.folder = cluster_folder / "cuts"
 
     def read(self) -> dict[str, Cut]:
-        """Return the cuts by the names of their files."""
+        """Return the cuts by the names of their files. Files with other names are no cuts, and stay."""
         try:
-            return {entry.name: _parse(entry.name) for entry in os.scandir(self.folder) if entry.is_file()}
+            names = [entry.name for entry in os.scandir(self.folder) if entry.is_file()]
         except FileNotFoundError:
             return {}
+        return {name: _parse(name) for name in names if _NAME.fullmatch(name)}
 
     def file(self, hosts: Iterable[str], *, is_one_way: bool = False) -> Path:
         """Return the file to create for this cut."""

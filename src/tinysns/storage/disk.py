@@ -11,12 +11,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 
-def check_access(folder: Path) -> None:
-    """Raise OSError, with the path, unless this process can read and change the folder and each file in it.
+def check_access(*paths: Path) -> None:
+    """Raise OSError, with the path, unless this process can read and change each of these files and folders.
 
     This opens no file, because closing it could release locks of SQLite.
     """
-    for path in (folder, *folder.iterdir()):
+    for path in paths:
         if not os.access(path, os.R_OK | os.W_OK | (os.X_OK if os.path.isdir(path) else 0)):
             number = errno.EROFS if os.statvfs(path).f_flag & os.ST_RDONLY else errno.EACCES
             raise OSError(number, os.strerror(number), str(path))

@@ -9,11 +9,14 @@
 A database is never renamed over another one: SQLite would apply the old write-ahead log to the new file
 (https://www.sqlite.org/howtocorrupt.html, 2.4). The new folder is complete and durable before `current` names it. A
 single rename replaces `current`. So after a crash at any point, either the old state or the new one is current. The
-next start removes all other folders.
+next start removes the other states. Files with other names are the operator's, and stay.
 """
 
+import os
+import re
 import shutil
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 from tinysns.storage.disk import replace_durably, sync_folder
@@ -21,7 +24,9 @@ from tinysns.storage.schema import StateError
 
 DATABASE = "sns.db"
 INCOMING = "incoming"
-_POINTER = "current"
+_POINTER, _POINTER_DRAFT = "current", "current.new"
+_PLACED = re.compile(r"\d+b*")
+_TEMPORARY = re.compile(rf"{INCOMING}|outgoing-\w{{8}}")
 _MAX_NAME_CHARACTERS = 21  # the greatest index, and a "b"
 _SHOWN_CHARACTERS = 12  # of a damaged name
 
@@ -66,18 +71,46 @@ def put_in_force(folder: Path, complete: Path, index: int, step: Step = no_step)
 
 
 def remove_leftovers(folder: Path) -> None:
-    """Remove everything except `current` and the folder that it names."""
+    """Remove all states except the current one, and all unfinished ones."""
     database = database_in_force(folder)
-    keep = {_POINTER} if database is None else {_POINTER, database.parent.name}
-    for path in folder.iterdir():
-        if path.name not in keep:
-            if path.is_dir():
-                shutil.rmtree(path)
-            else:
-                path.unlink()
+    for path in own_entries(folder):
+        if _TEMPORARY.fullmatch(path.name):
+            shutil.rmtree(path)
+        elif path.is_dir() and path / DATABASE != database:
+            remove_database(path)
+        elif path.name == _POINTER_DRAFT:
+            path.unlink()
     sync_folder(folder)
 
 
+def own_entries(folder: Path) -> list[Path]:
+    """Return the entries of the folder that have one of the names above."""
+
+    def is_own(path: Path) -> bool:
+        if path.is_dir():
+            return not path.is_symlink() and bool(_TEMPORARY.fullmatch(path.name) or _PLACED.fullmatch(path.name))
+        return path.name in (_POINTER, _POINTER_DRAFT)
+
+    return [path for path in folder.iterdir() if is_own(path)]
+
+
+def database_files(folder: Path) -> list[Path]:
+    """Return the files of the database in this folder that exist. The database itself is the last one."""
+    names = (DATABASE + suffix for suffix in ("-wal", "-shm", "-journal", "-copying", ""))
+    return [folder / name for name in names if os.path.lexists(folder / name)]
+
+
+def remove_database(folder: Path) -> None:
+    """Remove the database in this folder, and the folder unless it holds other files."""
+    for path in database_files(folder):
+        path.unlink()
+    with suppress(OSError):
+        folder.rmdir()
+
+
 def _free_name(folder: Path, index: int) -> str:
-    """Return the name of a new folder: the index, with a "b" if that name is taken."""
-    return str(index) if not (folder / str(index)).exists() else f"{index}b"
+    """Return the name of a new folder: the index, with a "b" for each such name that is taken."""
+    name = str(index)
+    while os.path.lexists(folder / name):
+        name += "b"
+    return name
