@@ -69,13 +69,21 @@ def wait_ended(pid: int, seconds: float) -> bool:
 def command_line(process: Path) -> list[bytes]:
     """Return the command line of a process, given by its folder in /proc. Raises OSError if it has ended.
 
-    During exec, the command line is empty for a moment, but the executable is known. A kernel thread has neither.
+    During exec, the command line is empty for a moment, so wait for it. Do not wait for a kernel thread, which has no
+    executable, or for a program whose command line is blank.
     """
-    words: list[bytes] = []
+    words = (process / "cmdline").read_bytes().split(b"\0")
 
-    def complete() -> bool:
+    def is_complete() -> bool:
+        before = _environment_end(process)
         words[:] = (process / "cmdline").read_bytes().split(b"\0")
-        return any(words) or not (process / "exe").exists()
+        return any(words) or 0 != before == _environment_end(process)
 
-    wait_until(complete, EXEC_SECONDS)
+    if not any(words):
+        wait_until(lambda: not (process / "exe").exists() or is_complete(), EXEC_SECONDS)
     return words
+
+
+def _environment_end(process: Path) -> int:
+    """Return `env_end` of proc_pid_stat(5). It is 0 until exec has set the command line."""
+    return int((process / "stat").read_bytes().rpartition(b") ")[2].split()[48])

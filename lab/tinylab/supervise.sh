@@ -20,7 +20,7 @@ if [ -e /sys/fs/cgroup/cgroup.controllers ]; then
   done
 fi
 
-trap 'kill $!; wait; exit' TERM
+trap 'kill $!; wait; exit 0' TERM  # systemd logs any other status as a failure
 boot=1
 while :; do
   (
