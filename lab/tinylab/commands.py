@@ -6,12 +6,12 @@ import os
 import shutil
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from itertools import cycle
 from pathlib import Path
 
-from . import disks, image, machine, network, preflight, provision, ssh
+from . import disks, image, machine, network, preflight, provision, ssh, state
 from .process import LabError, standard_umask, wait_until
 from .settings import MAX_HOSTS, Host, Lab
 
@@ -64,7 +64,6 @@ def up(lab: Lab, host_count: int, suites: Sequence[str] = ()) -> None:
 
 def down(lab: Lab) -> None:
     """Remove the hosts, their data and the switch. The built root file system stays."""
-    _check_state_folder(lab)
     started = time.monotonic()
     _remove_hosts(lab)
     print(f"lab: down after {time.monotonic() - started:.1f} s")
@@ -72,17 +71,8 @@ def down(lab: Lab) -> None:
 
 def purge(lab: Lab) -> None:
     """Remove the hosts, and everything else that the lab has created."""
-    down(lab)
-    if not lab.base_is_borrowed:
-        for folder in lab.base.parent.glob(f"{lab.base.name}*"):
-            shutil.rmtree(folder)
-    shutil.rmtree(lab.state / "connections", ignore_errors=True)
-    for probe in lab.state.glob("probe-????????"):  # of a preflight that was killed
-        shutil.rmtree(probe)
-    for name in ("id_ed25519", "id_ed25519.pub", "ssh_config", "known_hosts", "dial.py", "hosts-wanted"):
-        (lab.state / name).unlink(missing_ok=True)
-    if lab.state.exists() and not any(lab.state.iterdir()):  # files that the lab has not created stay
-        lab.state.rmdir()
+    _end_hosts(lab)
+    _report_kept(state.remove_all(lab))
     print("lab: purged")
 
 
@@ -95,8 +85,8 @@ def status(lab: Lab) -> int:
     with ThreadPoolExecutor(MAX_HOSTS) as threads:
         answering = list(threads.map(lambda host: ssh.answers(lab, host), wanted))
     for host, answers in zip(wanted, answering, strict=True):
-        state = "answers" if answers else "runs, no ssh" if machine.supervisor(lab, host) else "off"
-        print(f"{host.name}  management {host.management_ip}  service {host.service_ip}  {state}")
+        condition = "answers" if answers else "runs, no ssh" if machine.supervisor(lab, host) else "off"
+        print(f"{host.name}  management {host.management_ip}  service {host.service_ip}  {condition}")
     return 0 if all(answering) else EXIT_NOT_ALL_ANSWER
 
 
@@ -153,64 +143,56 @@ def boot(lab: Lab, names: Sequence[str]) -> None:
 def build(lab: Lab, suites: Sequence[str]) -> None:
     """Build the missing root file systems of these suites, for other labs to borrow. No host starts."""
     _prepare(lab)
-    for suite in suites:
-        _ensure_image(lab, suite)
+    with image.building(lab, _missing_suites(lab, suites)):
+        pass
 
 
 def _prepare(lab: Lab) -> None:
     preflight.check_tools()
-    _check_state_folder(lab)
-    _create_state_folder(lab)
+    state.create(lab)
     if not network.exists(lab):
         preflight.check_kernel(lab)
     ssh.make_key(lab)
 
 
-def _check_state_folder(lab: Lab) -> None:
-    """Raise LabError if the folder belongs to no lab, and has files that the lab would overwrite or delete."""
-    key = lab.private_key.with_suffix(".pub")  # the first file that `up` creates
-    has_our_key = key.is_file() and key.read_text().endswith(f" {lab.prefix}\n")
-    if has_our_key or (lab.state / "dial.py").exists() or image.is_built(lab.state / "base"):
-        return
-    for pattern in ("hosts", "pki", "pki@*", "base*", "connections", "id_ed25519*", "ssh_config", "known_hosts"):
-        if found := next(lab.state.glob(pattern), None):
-            raise LabError(f"{found} does not belong to a lab; set LAB_STATE to a folder of its own")
-
-
-def _create_state_folder(lab: Lab) -> None:
-    try:
-        lab.state.mkdir(parents=True, exist_ok=True)
-        lab.state.chmod(0o755)  # all users may read ssh_config and known_hosts
-    except OSError as error:
-        raise LabError(
-            f"the lab cannot keep its state in {lab.state} ({error.strerror}); set LAB_STATE to another folder"
-        ) from error
-
-
 def _ensure_bases(lab: Lab, hosts: tuple[Host, ...], suites: Sequence[str]) -> None:
-    """Give every host the root file system of its suite. Build those that are missing."""
-    links = [disks.base(lab, host) for host in lab.hosts if lab.home(host).exists()]
-    in_use = {link.resolve() if link.is_symlink() else lab.base for link in links}  # those of 0.1.0 have no link
-    if outdated := [base for base in in_use if not image.is_built(base)]:
-        for base in outdated:
-            _check_replaceable(lab, base)
-        print("lab: the root file system is outdated; removing the hosts and creating new ones", flush=True)
-        _remove_hosts(lab)
-    for host, suite in zip(hosts, cycle(suites or [image.default_suite(lab)]), strict=False):
-        base, link = image.base_of(lab, suite), disks.base(lab, host)
-        if not link.is_symlink():
-            _ensure_image(lab, suite)
-            link.parent.mkdir(parents=True, exist_ok=True)
-            link.symlink_to(base)
-        elif suites and link.resolve() != base:
-            raise LabError(f"{host.name} exists with another release than {suite}; run `lab/hosts down` first")
+    """Give every host the root file system of its suite. Build those that are missing.
 
-
-def _ensure_image(lab: Lab, suite: str) -> None:
-    base = image.base_of(lab, suite)
-    if not image.is_built(base):
+    If a host has an outdated one, remove all hosts, but only after the builds have succeeded.
+    """
+    links = {host: disks.base(lab, host) for host in lab.hosts}
+    in_use = {
+        link.resolve() if link.is_symlink() else lab.base  # hosts of 0.1.0 have no link
+        for host, link in links.items()
+        if link.is_symlink() or disks.changes(lab, host).exists()
+    }
+    outdated = [base for base in in_use if not image.is_built(base)]
+    for base in outdated:
         _check_replaceable(lab, base)
-        image.build(lab, suite)
+    suites_of_new = {}
+    for host, suite in zip(hosts, cycle(suites or [image.default_suite(lab)]), strict=False):
+        if outdated or not links[host].is_symlink():
+            suites_of_new[host] = suite
+        elif suites and links[host].resolve() != image.base_of(lab, suite):
+            raise LabError(f"{host.name} exists with another release than {suite}; run `lab/hosts down` first")
+    bases = {host: image.base_of(lab, suite) for host, suite in suites_of_new.items()}  # a build can change `base_of`
+    missing = _missing_suites(lab, suites_of_new.values())
+    if outdated:
+        print("lab: the root file system is outdated; once a new one is built, new hosts replace the old", flush=True)
+    with image.building(lab, missing):
+        if outdated:
+            _remove_hosts(lab)
+    for host, base in bases.items():
+        lab.home(host).mkdir(parents=True, exist_ok=True)
+        links[host].symlink_to(base)
+
+
+def _missing_suites(lab: Lab, suites: Iterable[str]) -> list[str]:
+    """Return those suites that must be built. Raises LabError if this lab may not build one of them."""
+    missing = [suite for suite in suites if not image.is_built(image.base_of(lab, suite))]
+    for suite in missing:
+        _check_replaceable(lab, image.base_of(lab, suite))
+    return missing
 
 
 def _check_replaceable(lab: Lab, base: Path) -> None:
@@ -222,18 +204,26 @@ def _check_replaceable(lab: Lab, base: Path) -> None:
 
 
 def _remove_hosts(lab: Lab) -> None:
-    _count_path(lab).unlink(missing_ok=True)
-    for host in lab.hosts:
-        provision.mark_incomplete(lab, host)
+    _end_hosts(lab)
+    _report_kept(state.remove_hosts(lab))
+
+
+def _end_hosts(lab: Lab) -> None:
+    """Kill the hosts and remove the switch, so that their files can be deleted."""
+    if state.is_claimed(lab):
+        _count_path(lab).unlink(missing_ok=True)
+        for host in lab.hosts:
+            provision.mark_incomplete(lab, host)
+        ssh.hang_up_all(lab)
     machine.kill_all(lab, lab.hosts)  # all at once, then clean up one by one
     for host in lab.hosts:
         machine.stop(lab, host)
-    ssh.hang_up_all(lab)
     network.remove(lab)
-    if (lab.state / "hosts").exists():
-        shutil.rmtree(lab.state / "hosts")
-    for folder in (lab.state / "pki", *lab.state.glob("pki@*")):  # the CAs that playbooks have created for them
-        shutil.rmtree(folder, ignore_errors=True)
+
+
+def _report_kept(entries: list[Path]) -> None:
+    for entry in entries:
+        print(f"lab: kept {entry}, which this lab has not created")
 
 
 def _count_path(lab: Lab) -> Path:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import hashlib
-import os
 import re
 import shutil
 import subprocess
 import time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from .process import LabError, run
@@ -41,12 +42,15 @@ PACKAGES = (
 )
 KEPT_OPTIONS = ("Acquire::http", "Acquire::https", "Acquire::Check-", "Acquire::Retries", "Acquire::ForceIPv")
 SHOWN_LINES_ON_FAILURE = 40
+RECIPE_OF_0_6_0 = "sha256:d3cdc6a1746032d68cf62b5cbde2d33774bb0541723c6136c3c95ce3c0639739"
+NEW, OLD = ".lab-new", ".lab-old"  # the endings of a folder while the lab builds it, and while the lab deletes it
+SUITE_ALIAS = re.compile(r"(old)*stable|testing|unstable|sid")
 
 
 def recipe() -> str:
     """Return a hash that changes when the root file systems must be built again. That deletes all hosts' data."""
-    text = " ".join(PACKAGES) + CUSTOMISE.read_text() + Path("/etc/os-release").read_text()
-    return hashlib.sha256(text.encode()).hexdigest()
+    text = " ".join(PACKAGES) + CUSTOMISE.read_text()
+    return f"sha256:{hashlib.sha256(text.encode()).hexdigest()}"
 
 
 def default_suite(lab: Lab) -> str:
@@ -74,27 +78,88 @@ def is_built(base: Path) -> bool:
     return bool(_built_suite(base))
 
 
-def build(lab: Lab, suite: str) -> None:
-    """Build the root file system of a suite. If mmdebstrap fails, raise LabError with its last lines.
+def is_marked(folder: Path) -> bool:
+    """Check whether a lab has built that folder, with any recipe."""
+    return _mark(folder).is_file()
 
-    A killed build leaves only a folder with a temporary name, but no process and no mount.
+
+@contextmanager
+def building(lab: Lab, suites: Iterable[str]) -> Iterator[None]:
+    """Build the root file systems of these suites. They replace the outdated ones after the block.
+
+    If a build fails, raise LabError before the block. A killed build leaves only a folder that ends with NEW, but no
+    process and no mount.
     """
-    base = base_of(lab, suite)
-    for old in (*base.parent.glob(base.name), *base.parent.glob(f"{base.name}.*")):
-        shutil.rmtree(old)
+    bases = {suite: base_of(lab, suite) for suite in suites}
+    for base in bases.values():
+        if not is_marked(base) and (base.is_symlink() or base.is_file() or any(base.glob("*"))):
+            raise LabError(f"the lab would overwrite {base}; move it, or set LAB_STATE to a folder of its own")
+    try:
+        for suite, base in bases.items():
+            _delete(_ending_with(NEW, base))
+            _build(lab, suite, _ending_with(NEW, base))
+        yield
+        for base in bases.values():
+            _remove(base)
+            _ending_with(NEW, base).rename(base)  # only a complete one has this name
+    finally:
+        for base in bases.values():
+            _delete(_ending_with(NEW, base))
+
+
+def own_folders(lab: Lab) -> list[Path]:
+    """Return the root file systems that this lab has built, and the remains of killed builds and removals."""
+
+    def is_own(folder: Path) -> bool:
+        name = re.fullmatch(
+            rf"{re.escape(lab.base.name)}(?:-([^.]+))?({re.escape(NEW)}|{re.escape(OLD)})?", folder.name
+        )
+        if not name or folder.is_symlink() or not folder.is_dir():
+            return False
+        suite, ending = name.groups()
+        if ending or not is_marked(folder):
+            return bool(ending)
+        return not suite or suite == _debian_suite(folder) or bool(SUITE_ALIAS.fullmatch(suite))  # else a user's copy
+
+    return [] if lab.base_is_borrowed else list(filter(is_own, lab.base.parent.glob("*")))
+
+
+def remove_all(lab: Lab) -> None:
+    for folder in own_folders(lab):
+        if folder.suffix in (NEW, OLD):
+            _delete(folder)
+        else:
+            _remove(folder)
+
+
+def _build(lab: Lab, suite: str, folder: Path) -> None:
     lines = [line for line in lab.apt_lines if _suite_of(line).startswith(suite)] or _own_sources(suite)
     print(f"lab: building the hosts' root file system ({suite}), once; it takes about a minute", flush=True)
     started = time.monotonic()
-    new = base.with_name(f"{base.name}.{os.getpid()}")
-    _mmdebstrap(suite, lines, new)
-    if not _debian_suite(new):
-        shutil.rmtree(new)
+    _mmdebstrap(suite, lines, folder)
+    if not _debian_suite(folder):
         raise LabError(
             f"the hosts must be Debian, and {suite} is not; name a release of Debian in --suites and LAB_APT"
         )
-    _mark(new).write_text(recipe())
-    new.rename(base)  # only a complete one has this name
+    _mark(folder).write_text(recipe())
     print(f"lab: root file system built in {time.monotonic() - started:.0f} s", flush=True)
+
+
+def _remove(base: Path) -> None:
+    """Rename the folder, and delete it. If that is interrupted, the name shows that the rest is the lab's."""
+    old = _ending_with(OLD, base)
+    _delete(old)
+    if base.exists():
+        _delete(base.rename(old))
+
+
+def _delete(folder: Path) -> None:
+    if folder.exists():
+        shutil.rmtree(folder)
+
+
+def _ending_with(ending: str, base: Path) -> Path:
+    return base.with_name(f"{base.name}{ending}")
 
 
 def _mark(folder: Path) -> Path:
@@ -103,8 +168,18 @@ def _mark(folder: Path) -> Path:
 
 def _built_suite(base: Path) -> str:
     """Return the suite of the root file system in that folder; "" if it is missing or outdated."""
-    mark = _mark(base)
-    return _debian_suite(base) if mark.exists() and mark.read_text() == recipe() else ""
+    return _debian_suite(base) if is_marked(base) and _recipe_of(base) == recipe() else ""
+
+
+def _recipe_of(base: Path) -> str:
+    """Return the recipe with which that root file system was built.
+
+    The marks of releases up to 0.6.0 are bare hashes that include the machine's os-release, so they cannot be compared.
+    But 0.3.0 to 0.6.0 have one recipe, and all earlier recipes set MaxStartups.
+    """
+    mark, sshd = _mark(base).read_text(), base / "etc/ssh/sshd_config.d/lab.conf"
+    is_of_0_6_0 = re.fullmatch(r"[0-9a-f]{64}", mark) and sshd.is_file() and "MaxStartups" not in sshd.read_text()
+    return RECIPE_OF_0_6_0 if is_of_0_6_0 else mark
 
 
 def _debian_suite(root: Path) -> str:

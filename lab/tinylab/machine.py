@@ -123,7 +123,8 @@ def stop(lab: Lab, host: Host) -> None:
     cgroups.remove(lab, host)
     with suppress(OSError):  # nspawn leaves it behind when it is killed
         os.rmdir(f"/run/systemd/nspawn/propagate/{lab.machine(host)}")
-    _ending(lab, host).unlink(missing_ok=True)
+    if _ending(lab, host).exists():
+        _ending(lab, host).unlink()
 
 
 def _end_processes(lab: Lab, host: Host) -> None:

@@ -20,7 +20,8 @@ def is_ready(lab: Lab, host: Host) -> bool:
 
 def mark_incomplete(lab: Lab, host: Host) -> None:
     """Mark the host as incomplete before its removal. If that is interrupted, the next `up` creates it again."""
-    _mark(lab, host).unlink(missing_ok=True)
+    if is_ready(lab, host):
+        _mark(lab, host).unlink()
 
 
 def host_key(lab: Lab, host: Host) -> Path:

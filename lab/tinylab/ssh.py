@@ -86,7 +86,7 @@ def hang_up_all(lab: Lab) -> None:
 
 
 def _close(lab: Lab, pattern: str) -> None:
-    for control in (lab.state / "connections").glob(pattern):
+    for control in filter(Path.is_socket, (lab.state / "connections").glob(pattern)):
         succeeds("ssh", "-O", "exit", "-o", f"ControlPath={control}", "lab")
         control.unlink(missing_ok=True)
 

@@ -1,4 +1,4 @@
-"""`lab/hosts up` never replaces a root file system that hosts use. Needs no lab."""
+"""`lab/hosts up` replaces hosts only for another recipe, and never a root file system that they use. Needs no lab."""
 
 import subprocess
 from pathlib import Path
@@ -11,27 +11,57 @@ from tinylab.settings import Lab, from_environment
 from tests.namespaces import unshare
 
 pytestmark = pytest.mark.root
+BARE_HASH = "2f" * 32  # the mark of a release up to 0.6.0, on a machine with any os-release
+SSHD = "PasswordAuthentication no\nUseDNS no\nPrintMotd no\n"
+
+
+def write_root(folder: Path, suite: str, sshd: str = SSHD) -> None:
+    (folder / "etc/ssh/sshd_config.d").mkdir(parents=True, exist_ok=True)
+    (folder / "etc/ssh/sshd_config.d/lab.conf").write_text(sshd)
+    (folder / "etc/os-release").write_text(f"ID=debian\nVERSION_CODENAME={suite}\n")
 
 
 @pytest.fixture
 def old_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     """A lab of release 0.1.0: its root file system has another recipe, and its host has no link to it."""
-    for folder in ("base", "hosts/h1/upper"):
-        (tmp_path / folder).mkdir(parents=True)
+    (tmp_path / "hosts/h1/upper").mkdir(parents=True)
+    write_root(tmp_path / "base", "bookworm", f"{SSHD}MaxStartups 100:30:200\n")
+    (tmp_path / "base/.lab-recipe").write_text(BARE_HASH)
 
-    def build(lab: Lab, suite: str) -> None:
-        assert not (tmp_path / "hosts/h1/upper").exists(), "a host still uses the root file system"
-        (lab.base / "etc").mkdir()
-        (lab.base / "etc/os-release").write_text(f"ID=debian\nVERSION_CODENAME={suite}\n")
-        (lab.base / ".lab-recipe").write_text(image.recipe())
+    def mmdebstrap(suite: str, _: list[str], folder: Path) -> None:
+        write_root(folder, suite)
+        if suite == "unknown":
+            raise LabError("cannot build")
 
-    monkeypatch.setattr(image, "build", build)
-    return from_environment({"LAB_PREFIX": "labt-old", "LAB_STATE": str(tmp_path)})
+    monkeypatch.setattr(image, "_mmdebstrap", mmdebstrap)
+    sources = "\n".join(f"deb http://mirror.example {suite} main" for suite in ("bookworm", "unknown"))
+    return from_environment({"LAB_PREFIX": "labt-old", "LAB_STATE": str(tmp_path), "LAB_APT": sources})
 
 
-def test_hosts_of_an_older_checkout_are_removed_first(old_lab: Lab) -> None:
+@pytest.mark.parametrize(
+    ("mark", "is_kept"), [(BARE_HASH, True), (image.recipe(), True), (f"sha256:{BARE_HASH}", False)]
+)
+def test_hosts_stay_unless_the_recipe_differs(old_lab: Lab, mark: str, is_kept: bool) -> None:
+    """If BARE_HASH fails, a change of PACKAGES or rootfs.sh deletes every user's lab. Say so in the changelog."""
+    write_root(old_lab.base, "bookworm")
+    (old_lab.base / ".lab-recipe").write_text(mark)
+    commands._ensure_bases(old_lab, old_lab.hosts[:1], ())
+    assert (old_lab.state / "hosts/h1/upper").exists() == is_kept
+    assert (old_lab.base / ".lab-recipe").read_text() == (mark if is_kept else image.recipe())
+
+
+def test_outdated_hosts_stay_until_all_builds_have_succeeded(old_lab: Lab) -> None:
+    (old_lab.state / "base.2024").mkdir()  # of the user
+    before = sorted(old_lab.state.rglob("*"))
+    with pytest.raises(LabError, match="cannot build"):
+        commands._ensure_bases(old_lab, old_lab.hosts[:2], ("bookworm", "unknown"))
+    assert sorted(old_lab.state.rglob("*")) == before
+    assert not image.is_built(old_lab.base)
+
     commands._ensure_bases(old_lab, old_lab.hosts[:1], ())
     assert image.is_built(old_lab.base)
+    assert not (old_lab.state / "hosts/h1/upper").exists()
+    assert sorted(entry.name for entry in old_lab.state.iterdir()) == ["base", "base.2024", "hosts"]
 
 
 def test_nothing_changes_while_another_lab_runs_on_it(old_lab: Lab) -> None:

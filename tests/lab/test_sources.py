@@ -26,6 +26,11 @@ printf '%s\\n' ID=$system "VERSION_CODENAME=$suite" > "$root/etc/os-release"
 """
 
 
+def build(lab: Lab, suite: str) -> None:
+    with image.building(lab, [suite]):
+        pass
+
+
 class Machine:
     """A machine with Debian 12 and no apt source, until a test changes it."""
 
@@ -70,7 +75,7 @@ class Machine:
     def sources_of_hosts(self, suite: str = "bookworm", **variables: str) -> list[str]:
         """Build a root file system, and return the sources that mmdebstrap gets. None means its default mirror."""
         lab = self.lab(**variables)
-        image.build(lab, suite)
+        build(lab, suite)
         arguments = (image.base_of(lab, suite) / "arguments").read_text().splitlines()
         assert f"--keyring={image.KEYRING}" in arguments
         return [word for word in arguments if word.startswith("deb ")]
@@ -137,7 +142,7 @@ class TestSources:
 
     def test_a_root_file_system_keeps_its_suite_when_the_default_changes(self, machine: Machine) -> None:
         lab = machine.lab()
-        image.build(lab, "bookworm")
+        build(lab, "bookworm")
         lab = machine.lab(LAB_APT="deb http://mirror.example/debian trixie main")
         assert image.is_built(lab.base)
         assert [image.base_of(lab, suite).name for suite in ("bookworm", "trixie")] == ["base", "base-trixie"]
