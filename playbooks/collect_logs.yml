@@ -2,6 +2,8 @@
 # To choose the period, set collect_logs_since to a time for journalctl, such as "-1d" or "today".
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
+  vars:
+    invocation_playbook: collect_logs
 
 - name: Collect the journals
   hosts: tinysns_hosts

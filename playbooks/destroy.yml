@@ -3,6 +3,8 @@
 # A certificate authority that another inventory may use stays. So do all files that the service has not created.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
+  vars:
+    invocation_playbook: destroy
 
 - name: Check the settings
   hosts: tinysns_hosts

@@ -3,6 +3,8 @@
 # old data stays on each host, in another folder. If the playbook is interrupted, run the same command again.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
+  vars:
+    invocation_playbook: restore
 
 - name: Lock the service
   ansible.builtin.import_playbook: parts/take_lock.yml

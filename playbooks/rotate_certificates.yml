@@ -4,6 +4,8 @@
 # playbook with -e rotate_until=introduce. Then copy ca.pem to the clients, and run it without this option.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
+  vars:
+    invocation_playbook: rotate_certificates
 
 - name: Check that certificates can be rotated
   hosts: masters

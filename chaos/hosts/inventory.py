@@ -221,8 +221,7 @@ def _not_evaluated(host: str, names: list[str], output: str) -> str:
     """Explain why the first of these variables has no value. `output`: of a debug task that prints it."""
     found = _UNDEFINED.search(output)
     undefined = (found[1] or found[2]) if found else "a name in it"
-    is_fact = found is not None and (undefined.startswith("ansible_") or found[2])  # or an attribute of ansible_facts
-    remedy = "sns-chaos gathers no facts: write" if is_fact else "Set it in the inventory, or write"
+    remedy = "sns-chaos gathers no facts: set it in the inventory, or write"
     sentences = [
         f"{host}: {names[0]} cannot be evaluated, because {undefined} is undefined. {remedy} the value itself."
     ]

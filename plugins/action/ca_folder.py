@@ -91,8 +91,6 @@ class CaOwner:
             return False
         if others := _users(folder) - {self._entry(folder)}:
             _write_users(folder, others)
-        elif folder.is_symlink():
-            folder.unlink()
         else:
             own_names.remove("ca", folder)
         return True
@@ -107,10 +105,10 @@ class CaOwner:
 
 
 def _require_marker(folder: Path) -> None:
-    """A new CA would overwrite the files of another program. Our folder has its record, or a whole CA."""
-    found = [name for name in ("ca.pem", "ca.key") if (folder / name).exists()]
-    if len(found) == 1 and not (folder / _RECORD).exists():
-        raise AnsibleActionFail(f"{folder} has {found[0]}, but no whole CA: move that file away, or set pki_folder")
+    """A new CA would overwrite the files of another program, and destroy.yml would delete them."""
+    own = own_names.entries("ca", folder).own if folder.is_dir() else []
+    if own_names.unmarked_file("ca", folder, own):
+        raise AnsibleActionFail(f"{folder} has {', '.join(own)}, but no whole CA: move that away, or set pki_folder")
 
 
 def _others(folder: Path) -> list[Path]:

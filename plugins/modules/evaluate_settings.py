@@ -7,4 +7,5 @@ description:
 options:
   hosts: {description: The hosts of the cluster., type: list}
   cluster_home: {description: 'The value that this variable will have, because settings may use it.', type: path}
+  playbook: {description: 'The name of the playbook, if meta/variables.yml has variables only for it.'}
 """

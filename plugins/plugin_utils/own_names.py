@@ -46,7 +46,9 @@ OWN_NAMES = {
         # Releases up to 0.6.0 call an upload backup.db. That name is missing here, because operators use it as well.
         rf"({_ANSIBLES_DRAFT})?\.tinysns-upload{_SQLITE}",
         r"\.tinysns-draft-[0-9a-f]{32}(\.db|\.db-journal)?",
-        r"(cluster\.json|invitation\.json|incarnation)(\.new)?",
+        r"(cluster\.json|invitation\.json|incarnation)\.new",
+        "incarnation",
+        r"cluster\.json|invitation\.json",
     ),
     "config": (
         r"tls/(ca|master|operator|router)\.pem(\.new)?",
@@ -79,23 +81,31 @@ class Entries(NamedTuple):
 
 
 def entries(kind: str, folder: Path) -> Entries:
-    """Divide the content of a folder by its names alone. Links and mount points are not entered."""
+    """Divide the content of a folder by its names alone.
+
+    A folder of ours can be a link or a mount point. But one that is deleted whole then counts as another's.
+    """
     ranks: dict[str, int] = {}
     others, unread = [], [""]
     while unread:
         parent = unread.pop()
         for entry in os.scandir(folder / parent):
-            is_folder = entry.is_dir(follow_symlinks=False)
+            is_folder = _is_folder(entry)
             name = parent + entry.name + "/" * is_folder
             pattern = next((one for one in OWN_NAMES[kind] if re.fullmatch(one, name)), None)
-            if pattern is None or (is_folder and os.path.ismount(entry)):
+            if pattern is None or (pattern.endswith(_WHOLE) and (entry.is_symlink() or os.path.ismount(entry))):
                 others.append(name)
                 continue
             ranks[name] = OWN_NAMES[kind].index(pattern)
             if is_folder and not pattern.endswith(_WHOLE):
                 unread.append(name)
     own = sorted(ranks, key=lambda name: (ranks[name], -len(name)))
-    return Entries(own, sorted(set(others) - {"lost+found/"}))
+    return Entries(own, sorted(name for name in others if Path(name).name != "lost+found"))
+
+
+def _is_folder(entry: os.DirEntry[str]) -> bool:
+    """Root follows no link that the service's user has laid to a folder of someone else."""
+    return os.path.isdir(entry) and entry.stat(follow_symlinks=False).st_uid in (0, entry.stat().st_uid)
 
 
 def has_marker(kind: str, folder: Path) -> bool:
@@ -106,12 +116,16 @@ def has_marker(kind: str, folder: Path) -> bool:
         identities = _lines(folder / "cluster.json") + _lines(folder / "invitation.json")
         is_damaged = all(os.path.isfile(folder / name) for name in ("cluster.json", "incarnation"))
         return is_damaged or any(line.startswith('{"cluster_id": ') for line in identities)
+    if kind == "ca":  # old releases keep no record of the inventories
+        has_whole_ca = all(os.path.isfile(folder / name) for name in ("ca.pem", "ca.key"))
+        return has_whole_ca or os.path.isfile(folder / "inventories")
     return True  # the names themselves identify the service
 
 
 def unmarked_file(kind: str, folder: Path, own: list[str]) -> str:
     """Return a file that has one of our names, in a folder without a marker; empty if there is none."""
-    return "" if has_marker(kind, folder) else next((name for name in own if not name.endswith("/")), "")
+    files = (name for name in own if not name.endswith(("/", ".new")))  # a first deploy can leave a marker's draft
+    return "" if has_marker(kind, folder) else next(files, "")
 
 
 def remove(kind: str, folder: Path) -> tuple[bool, list[Path]]:
@@ -125,7 +139,7 @@ def remove(kind: str, folder: Path) -> tuple[bool, list[Path]]:
     if unmarked_file(kind, folder, own):
         return False, sorted(folder.iterdir())
     deleted = [name for name in own if _delete(kind, folder, name)]
-    is_gone = not folder.is_symlink() and len(folder.parts) > 2 and _delete_if_empty(folder)  # never /srv or /mnt
+    is_gone = len(folder.parts) > 2 and _delete_if_empty(folder)  # never /srv or /mnt
     return bool(deleted) or is_gone, [folder / name for name in others]
 
 
@@ -168,7 +182,7 @@ def _sharing(folder: Path, other: str, user: str) -> dict[str, object]:
 
 
 def _delete(kind: str, folder: Path, name: str) -> bool:
-    """Return False for a folder that stays, because it holds other entries."""
+    """Return False for a folder that stays: it holds other entries, or is a mount point or a link."""
     if not name.endswith("/"):
         (folder / name).unlink()
     elif any(pattern.endswith(_WHOLE) and re.fullmatch(pattern, name) for pattern in OWN_NAMES[kind]):
@@ -182,7 +196,7 @@ def _delete_if_empty(folder: Path) -> bool:
     try:
         folder.rmdir()
     except OSError as error:
-        if error.errno not in (errno.ENOTEMPTY, errno.EEXIST, errno.EBUSY):  # EBUSY: a mount point
+        if error.errno not in (errno.ENOTEMPTY, errno.EEXIST, errno.EBUSY, errno.ENOTDIR):  # a mount point, a link
             raise
         return False
     return True

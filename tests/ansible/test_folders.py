@@ -14,7 +14,10 @@ CLUSTER = '{"cluster_id": "c1", "node": 1}'
 LOG = "log/0000000000000001.raftlog"
 OLD = "replaced-4e0c0483-416a-53e1-907a-ad9dd0d8e642"
 OURS = {
-    "data": {"cluster.json": CLUSTER, LOG: "", "state/7b/sns.db": "", f"{OLD}/{LOG}": "", "restoring/sns.db": ""},
+    "data": {
+        "cluster.json": CLUSTER, "incarnation": "1", LOG: "", "state/7b/sns.db": "", f"{OLD}/{LOG}": "",
+        "restoring/sns.db": "",
+    },
     "config": {"client.toml": "# written by ansible\nrouters = []\n", "tls/ca.pem": ""},
     "runtime": {"master.lock": ""},
     "release": {"site/half-unpacked": ""},
@@ -77,7 +80,8 @@ def test_other_entries_stay_at_every_depth_and_are_named(tmp_path: Path, kind: s
 
 
 @pytest.mark.parametrize(
-    ("kind", "file"), [("data", "cluster.json"), ("data", "state/current"), ("config", "tls/ca.pem")]
+    ("kind", "file"),
+    [("data", "cluster.json"), ("data", "state/current"), ("config", "tls/ca.pem"), ("ca", "next.key")],
 )
 def test_our_names_without_a_marker_belong_to_another_program(tmp_path: Path, kind: str, file: str) -> None:
     folder = fill(tmp_path / "other", {file: "{}"})
@@ -92,7 +96,7 @@ def test_any_number_of_any_names_gives_a_few_plain_lines(tmp_path: Path) -> None
     assert (lines[:2], lines[-1]) == ([f"kept '{tmp_path}/\\nremoved x'", f"kept {tmp_path}/0\\xff"], "kept 92 more")
 
 
-@pytest.mark.parametrize("kind", ["data", "config"])
+@pytest.mark.parametrize("kind", ["data", "config", "ca"])
 def test_a_removal_that_is_interrupted_at_any_step_continues(tmp_path: Path, kind: str) -> None:
     for done in range(len(own_names.entries(kind, fill(tmp_path / "whole", OURS[kind])).own)):
         folder = fill(tmp_path / str(done), OURS[kind])
@@ -102,11 +106,20 @@ def test_a_removal_that_is_interrupted_at_any_step_continues(tmp_path: Path, kin
         assert not folder.exists()
 
 
-def test_a_link_in_the_folder_is_not_followed(tmp_path: Path) -> None:
-    folder, other = fill(tmp_path / "data", {"cluster.json": CLUSTER}), fill(tmp_path / "other", {"current": ""})
-    (folder / "state").symlink_to(other)
-    assert remove("data", folder) == [f"removed {folder}", f"kept {folder}/state"]
-    assert (folder / "state/current").exists()
+@pytest.mark.parametrize("name", ["other", "state/incoming"])
+def test_a_link_is_not_followed_unless_it_has_the_name_of_a_lasting_folder(tmp_path: Path, name: str) -> None:
+    folder, other = fill(tmp_path / "data", OURS["data"]), fill(tmp_path / "other", {"current": ""})
+    (folder / name).symlink_to(other)
+    assert remove("data", folder) == [f"removed {folder}", f"kept {folder / name}"]
+    assert (folder / name / "current").exists()
+
+
+def test_a_linked_folder_inside_is_shared_and_cleaned_like_any_other(tmp_path: Path) -> None:
+    folder = fill(tmp_path / "config", OURS["config"] | {"tls/web.key": "", "tls/lost+found/a": ""})
+    (folder / "tls").symlink_to((folder / "tls").rename(tmp_path / "certificates"))
+    assert f"{folder}/tls" in own_names.describe("unknown", {"data": tmp_path / "none", "config": folder})["shared"]
+    assert remove("config", folder) == [f"removed {folder}", f"kept {folder}/tls/web.key"]
+    assert sorted(os.listdir(folder / "tls")) == ["lost+found", "web.key"]
 
 
 def test_a_folder_that_is_a_link_is_emptied_and_keeps_its_place(tmp_path: Path) -> None:

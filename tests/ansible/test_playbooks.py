@@ -86,27 +86,36 @@ def test_a_wrong_setting_is_reported_before_any_host_is_contacted(tmp_path: Path
 
 @pytest.mark.parametrize("machine", ["oldest", "own", pytest.param("newest", marks=pytest.mark.downloads)])
 def test_each_setting_of_the_reference_is_refused_if_it_cannot_be_evaluated(tmp_path: Path, machine: str) -> None:
-    """By a playbook, or else by sns-chaos. The host is outside --limit, but the others need its settings."""
+    """By each playbook that reads it, or by sns-chaos. The host is outside --limit, but others need its settings."""
     tables = (REPOSITORY / "docs/reference.md").read_text().partition("\n## Settings")[2].partition("\n## ")[0]
-    names = re.findall(r"(?m)^\| `(\w+)` \|", tables)
-    path = inventory(tmp_path, tinysns_metrics_ip="{{ service_ip }}", backup_room="{{ tinysns_data | dirname }}")
+    names = set(re.findall(r"(?m)^\| `(\w+)` \|", tables))
+    valid = {"tinysns_metrics_ip": "{{ service_ip }}", "backup_room": "{{ tinysns_data | dirname }}"}
+    valid |= {"verify_seconds": "{{ ansible_play_hosts | length }}", "pki_folder": "{{ cluster_home }}/other"}
+    path = inventory(tmp_path, **valid)
     content = yaml.safe_load(path.read_text())
     content["all"]["hosts"]["b"] |= {name: f"{{{{ ansible_no_{name}.ipv4.address }}}}" for name in names}
     path.write_text(yaml.safe_dump(content))
     programs = BIN if machine == "own" else programs_of(machine)
-    outcome = play("playbooks/stop.yml", "-i", str(path), "--limit=a", programs=programs)
-    assert (outcome.status, "Take the lock" in outcome.output) == (2, False)
-    sentence = r"(\w+): (\w+) cannot be evaluated, because \w+ is undefined\. The playbooks gather no facts"
-    refused = set(re.findall(sentence, outcome.prose))
-    assert {host for host, _ in refused} == {"b"}
-    assert "to keep its addresses, delete service_ip" in outcome.prose
+
+    def refused_by(playbook: str) -> set[str]:
+        outcome = play(f"playbooks/{playbook}.yml", "-i", str(path), "--limit=a", programs=programs)
+        assert (outcome.status, outcome.output.count("PLAY [")) == (2, 1)
+        assert "to keep its addresses, delete service_ip" in outcome.prose
+        sentence = r"(\w+): (\w+) cannot be evaluated, because \w+ is undefined\. The playbooks gather no facts"
+        hosts, refused = zip(*re.findall(sentence, outcome.prose), strict=True)
+        assert set(hosts) == {"b"}
+        return set(refused)
+
+    variables = yaml.safe_load((REPOSITORY / "meta/variables.yml").read_text())
+    only_for = {name: spec["only_for"] for name, spec in variables.items() if "only_for" in spec}
+    playbooks = {"stop"}.union(*only_for.values()) - {"sns-chaos"} if machine == "own" else {"restore"}
+    for playbook in sorted(playbooks):
+        assert refused_by(playbook) == {name for name in names if playbook in only_for.get(name, [playbook])}
     with mock.patch("sys.executable", str(programs / "python")), pytest.raises(CannotRun) as raised:
         read_inventory(path)
     assert "b: chaos_cluster cannot be evaluated, because ansible_no_chaos_cluster is undefined" in str(raised.value)
-    of_chaos = {*re.findall(r"\w+", str(raised.value))}
-    assert {"service_ip", "router_port", "tinysns_data"} <= of_chaos
-    assert {*names} - {name for _, name in refused} == {"chaos_cluster", "power_off", "power_off_all", "power_on"}
-    assert {"power_off", "power_off_all", "power_on"} <= of_chaos
+    of_chaos = {name for name, users in only_for.items() if "sns-chaos" in users}
+    assert {*of_chaos, "service_ip", "router_port", "tinysns_data"} <= set(re.findall(r"\w+", str(raised.value)))
 
 
 def test_a_playbook_works_from_another_folder_without_ansible_cfg(tmp_path: Path) -> None:

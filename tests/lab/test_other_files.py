@@ -59,7 +59,8 @@ def test_every_playbook_leaves_the_files_of_others(lab: Lab, tmp_path: Path, ste
 
         for host in HOSTS:
             service.as_root(host, PLANT.format(FOLDERS), f"sns backup {DATA}/tinysns/backup.db")
-        service.as_root("h2", f"chown nobody:tinysns {DATA}/tinysns", f"chmod 775 {DATA}/tinysns")  # a shared folder
+        share = ("usermod -aG users tinysns", f"chown nobody:users {DATA}/tinysns", f"chmod 770 {DATA}/tinysns")
+        service.as_root("h2", f"systemctl stop {SLAVE}", *share, f"systemctl start {SLAVE}")
 
         def on_hosts() -> dict[str, set[str]]:
             script = f"sudo stat -Lc '%n %U:%G %a' {DATA}/tinysns; sudo {ON_HOST}"

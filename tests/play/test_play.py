@@ -57,6 +57,16 @@ def test_a_kept_cluster_keeps_its_voters_and_readers(tmp_path: Path) -> None:
         playground._size(playground.Setup(5, 0, "hw2", tmp_path), tmp_path)
 
 
+@pytest.mark.parametrize("name", ["pki/ca.key", "router.toml", "h2.log"])
+def test_a_new_cluster_overwrites_no_file_in_its_folder(tmp_path: Path, name: str) -> None:
+    (tmp_path / "pki").mkdir()
+    (tmp_path / name).write_text("mine")
+    setup = playground.Setup(None, None, "hw2", tmp_path)
+    with pytest.raises(CannotStart, match=f"would overwrite .*{name}"), playground._cluster(setup, None):
+        pass
+    assert (tmp_path / name).read_text() == "mine"
+
+
 def test_a_number_of_hosts_that_a_deploy_refuses_is_refused() -> None:
     result = CliRunner().invoke(play, ["--hosts", "2"])
     assert (result.exit_code, "1, 3, 4, 5 or 7" in result.output) == (2, True)

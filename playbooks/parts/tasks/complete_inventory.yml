@@ -11,6 +11,7 @@
       tinysns.cluster.evaluate_settings:
         hosts: "{{ invocation_hosts }}"
         cluster_home: "{{ invocation_home }}"
+        playbook: "{{ invocation_playbook | default('') }}"
       run_once: true
 
     - name: Complete the inventory

@@ -14,12 +14,7 @@ Facts = Mapping[str, Any]
 def problems(settings: Values, facts: Facts, is_member: bool) -> Iterator[str]:
     """Find files that the service would overwrite, and folders with other files that would need a new owner."""
     config, data, user = (str(settings[name]) for name in ("tinysns_config", "tinysns_data", "tinysns_user"))
-    for name in ("tinysns_config", "tinysns_data"):
-        if file := facts["foreign"][name]:
-            yield (
-                f"{name} is {settings[name]}, which has {file} but no marker of the service: move that away, or use"
-                " another folder."
-            )
+    yield from _unmarked(settings, facts)
     below, releases = f"{facts['data_target']}/tinysns", f"{settings['release_root']}/tinysns"
     way_to_data = f"set tinysns_data to {below}" if facts["data_target"] == data else f"link to {below}"
     wanted = [  # a folder, the owner that it needs, and the way out
@@ -35,6 +30,16 @@ def problems(settings: Values, facts: Facts, is_member: bool) -> Iterator[str]:
         if found and found["owner"] != owner and not (folder == data and found["is_writable"]):
             real = facts["data_target"] if folder == data else folder
             yield f"{real} belongs to {found['owner']}, and has other files ({found['entry']}): {remedy}."
+
+
+def _unmarked(settings: Values, facts: Facts) -> Iterator[str]:
+    """Find files that may be those of the service or of another program. Only the operator can tell."""
+    for name, marker in (("tinysns_config", "client.toml"), ("tinysns_data", "cluster.json")):
+        if file := facts["foreign"][name]:
+            yield (
+                f"{name} is {settings[name]}, which has files like the service's ({file}), but not its {marker}:"
+                " correct the setting, or move all such files away."
+            )
 
 
 def misplaced_data(facts: Mapping[str, Facts], names: Collection[str], replaced: Collection[str] = ()) -> list[str]:
@@ -72,6 +77,7 @@ def _destroy(settings: Values, facts: Facts) -> Iterator[str]:
             " 3.9 or newer in tinysns_python."
         )
         return
+    yield from (f"{sentence} Nothing was removed." for sentence in _unmarked(settings, facts))
     if facts["stranded"]:
         yield (
             f"tinysns_data is {settings['tinysns_data']}, and the data is in {facts['stranded']}. Nothing was removed:"

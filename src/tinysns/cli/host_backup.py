@@ -1,6 +1,8 @@
 """Back up and restore the data of this host, for playbooks/backup.yml and playbooks/restore.yml."""
 
+import contextlib
 import os
+import pwd
 import sqlite3
 from dataclasses import asdict
 from pathlib import Path
@@ -41,6 +43,9 @@ def restore(config: Path, phase: str, cluster_id: str, begin_index: int, file: P
     if os.geteuid() == 0:
         if file is not None:
             os.chown(file, owner.st_uid, owner.st_gid)
+        with contextlib.suppress(KeyError):  # the owner has no name, and so no groups
+            user = pwd.getpwuid(owner.st_uid)
+            os.initgroups(user.pw_name, user.pw_gid)
         os.setgid(owner.st_gid)
         os.setuid(owner.st_uid)
     try:

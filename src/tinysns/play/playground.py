@@ -117,6 +117,7 @@ def _cluster(setup: Setup, ports: tuple[int, int] | None) -> Iterator[LocalClust
     try:
         hosts, readers = _size(setup, folder)
         _check_resources(folder, hosts + readers)
+        _check_unused(folder, hosts + readers)
         if keep is None:  # it has a new CA, and gRPC prints each failed handshake of an earlier client
             skip_some_ports()
         settings = {kind: {"dialect": setup.dialect} for kind in ("master", "router")}
@@ -150,6 +151,16 @@ def _size(setup: Setup, folder: Path) -> tuple[int, int]:
             f"{folder} holds a cluster with --hosts {hosts} --readers {readers}; use these, or another folder"
         )
     return hosts, readers
+
+
+def _check_unused(folder: Path, hosts: int) -> None:
+    """Raise CannotStart if a new cluster would write to a file of the user. Other files can stay in the folder."""
+    if (folder / "h1/data").is_dir():
+        return
+    names = ["pki/ca.key", "pki/ca.pem", "router.toml", "router.log", "network.log", LEADER_PID]
+    names += (f"h{n}{ending}" for n in range(1, hosts + 1) for ending in ("", ".log"))
+    if taken := next((name for name in names if os.path.lexists(folder / name)), None):
+        raise CannotStart(f"the playground would overwrite {folder / taken}; name another folder with --keep")
 
 
 def _check_resources(folder: Path, hosts: int) -> None:
