@@ -33,6 +33,7 @@ _MEMBER = (
 _REPLACED = "replaced-([0-9a-f-]{36}|unknown)/"
 _RELEASE = ("zz-complete", "python" + _WHOLE, "site" + _WHOLE)  # playbooks before 0.5.0 trust one with zz-complete
 _RELEASE_ID = "[0-9a-f]{12,}/"
+_DRAFTS_OF_MARKERS = ("client.toml.new", "invitation.json.new", "inventories.new")  # a first deploy can leave them
 _ANSIBLES_DRAFT = r"\.ansible_tmp\w{8}"
 
 # Regular expressions for the paths below a folder of each kind. The path of a folder ends with a slash.
@@ -124,7 +125,7 @@ def has_marker(kind: str, folder: Path) -> bool:
 
 def unmarked_file(kind: str, folder: Path, own: list[str]) -> str:
     """Return a file that has one of our names, in a folder without a marker; empty if there is none."""
-    files = (name for name in own if not name.endswith(("/", ".new")))  # a first deploy can leave a marker's draft
+    files = (name for name in own if not name.endswith("/") and name not in _DRAFTS_OF_MARKERS)
     return "" if has_marker(kind, folder) else next(files, "")
 
 
@@ -183,6 +184,8 @@ def _sharing(folder: Path, other: str, user: str) -> dict[str, object]:
 
 def _delete(kind: str, folder: Path, name: str) -> bool:
     """Return False for a folder that stays: it holds other entries, or is a mount point or a link."""
+    if not os.path.lexists(folder / name):  # two links can lead to one folder
+        return False
     if not name.endswith("/"):
         (folder / name).unlink()
     elif any(pattern.endswith(_WHOLE) and re.fullmatch(pattern, name) for pattern in OWN_NAMES[kind]):

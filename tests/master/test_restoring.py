@@ -65,7 +65,7 @@ def restore(host: MasterSettings, backup: Path, named: str = "") -> None:
     if host_data(host).plan is None and host_data(host).cluster_id != NEW:
         upload = host.data / "upload.db"
         upload.write_bytes(backup.read_bytes())
-        backups.prepare(host.data, upload, NEW, BEGIN)
+        restoring.prepare(host, upload, NEW, BEGIN)
     restoring.replace(host, named)
     founding.confirm(host)
 
@@ -148,6 +148,16 @@ def test_an_interrupted_restore_goes_on(
     restore(host, backup, OLD)
     assert founding.status(host) == ("founded", NEW)
     assert posts(host) == ["hello"]
+
+
+def test_a_log_on_a_disk_of_its_own_is_refused_while_the_old_cluster_serves(
+    tmp_path: Path, backup: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    host = host_with_posts(tmp_path / "old")
+    monkeypatch.setattr(Path, "is_mount", lambda path: path.name == "log")
+    with pytest.raises(CannotStart, match="log is a mount point"):
+        restore(host, backup, OLD)
+    assert (host_data(host).cluster_id, host_data(host).plan) == (OLD, None)
 
 
 def test_a_backup_of_a_state_that_is_behind_is_refused(tmp_path: Path) -> None:

@@ -37,8 +37,8 @@ def _unmarked(settings: Values, facts: Facts) -> Iterator[str]:
     for name, marker in (("tinysns_config", "client.toml"), ("tinysns_data", "cluster.json")):
         if file := facts["foreign"][name]:
             yield (
-                f"{name} is {settings[name]}, which has files like the service's ({file}), but not its {marker}:"
-                " correct the setting, or move all such files away."
+                f"{name} is {settings[name]}, which has {file}, but no {marker} that the service has written:"
+                " correct the setting, or move away all files there that have the service's names."
             )
 
 

@@ -50,7 +50,7 @@ def restore(config: Path, phase: str, cluster_id: str, begin_index: int, file: P
         os.setuid(owner.st_uid)
     try:
         if phase == "prepare" and file is not None:
-            backups.prepare(master.data, file, cluster_id, begin_index)
+            restoring.prepare(master, file, cluster_id, begin_index)
         elif phase == "replace":
             restoring.replace(master, cluster_id)
         elif phase == "confirm":

@@ -49,6 +49,17 @@ def host_data(settings: MasterSettings) -> HostData:
     return HostData(state, cluster_id, *_extent(settings.data / "state"), backups.plan(settings.data))
 
 
+def prepare(settings: MasterSettings, backup: Path, cluster_id: str, begin_index: int) -> None:
+    """Prepare the backup. Raise StateError, or CannotStart if `replace` could not move the old data."""
+    for folder in (settings.data / "log", settings.data / "state"):
+        if folder.is_mount():
+            raise CannotStart(
+                f"{folder} is a mount point, which a restore cannot move; stop this slave, and move its files to the"
+                " disk of the data folder"
+            )
+    backups.prepare(settings.data, backup, cluster_id, begin_index)
+
+
 def replace(settings: MasterSettings, named: str) -> None:
     """Move the old data away, and invite this host into the prepared cluster. Do nothing if this was done before.
 
