@@ -4,7 +4,6 @@ import json
 import re
 import shlex
 import subprocess
-import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 from unittest.mock import patch
@@ -12,6 +11,7 @@ from unittest.mock import patch
 import click
 from click.testing import CliRunner
 
+from tests.waiting import wait_until
 from tinysns.cli import client_config, inspecting
 from tinysns.domain.advice import Place
 from tinysns.domain.problems import Code
@@ -19,17 +19,17 @@ from tinysns.local.local_cluster import LocalCluster
 
 T = TypeVar("T")
 
-_DEADLINE_SECONDS = 180.0  # a slave waits up to 30 s between two starts, and a busy machine adds to that
-_POLL_SECONDS = 0.2
-
 
 def until(look: Callable[[], T], is_enough: Callable[[T], object]) -> T:
     """Return the first result of `look` that is enough. A failure shows the last one."""
-    end = time.monotonic() + _DEADLINE_SECONDS
-    while not is_enough(found := look()):
-        assert time.monotonic() < end, f"not within {_DEADLINE_SECONDS:g} s: {found}"
-        time.sleep(_POLL_SECONDS)
-    return found
+    found: list[T] = []
+
+    def has_enough() -> object:
+        found[:] = [look()]
+        return is_enough(found[0])
+
+    wait_until(has_enough, lambda: f"another result than {found[0]}", pause_seconds=0.2)
+    return found[0]
 
 
 def run_command_in(step: str) -> str:

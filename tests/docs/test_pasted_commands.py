@@ -3,7 +3,6 @@
 import http.client
 import json
 import re
-import time
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass
@@ -16,6 +15,7 @@ from google.protobuf import descriptor_pool, json_format, message_factory
 
 from tests.docs.newcomer import Newcomer, newcomer
 from tests.docs.pages import blocks, inline_code
+from tests.waiting import wait_until
 from tinysns.rpc import calls  # noqa: F401  # registers the messages
 
 pytestmark = pytest.mark.downloads
@@ -72,10 +72,8 @@ def _playground() -> Iterator[Playground]:
             exports = (f"export {setting}" for setting in settings)
             user.prelude = "\n".join([ACTIVATE, UNBUFFERED_PYTHON, PATIENT_STATUS, *exports])
             yield Playground(user, re.findall(r"http://\S+", printed)[0], kill, re.findall(r"touch .*", printed)[0])
-        deadline = time.monotonic() + 120
-        while Path(folder).exists():  # it is deleted after the last process, which runs in the home folder
-            assert time.monotonic() < deadline
-            time.sleep(0.05)
+        # It is deleted after the last process, which runs in the home folder.
+        wait_until(lambda: not Path(folder).exists(), f"{folder} is deleted")
 
 
 @pytest.fixture

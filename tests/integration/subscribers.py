@@ -1,7 +1,6 @@
 """A plain model of timelines, and live subscribers of each kind that test_every_way_to_read.py compares with it."""
 
 import asyncio
-import time
 from collections import Counter
 from contextlib import aclosing
 from random import Random
@@ -10,6 +9,7 @@ from typing import NamedTuple
 import grpc
 
 from tests.integration import course_clients
+from tests.waiting import until
 from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.rpc.tls import MASTER, opener_for_clients
@@ -151,10 +151,7 @@ class PollingSubscriber(Subscriber):
         return posts
 
     async def _poll_for(self, what: str) -> None:
-        end = time.monotonic() + SECONDS
-        while not await self._poll():
-            assert time.monotonic() < end, f"{self._name} has not got {what}"
-            await asyncio.sleep(0.002)
+        await until(self._poll, f"{self._name} gets {what}", SECONDS)
 
     async def _poll(self) -> bool:
         post = await self._timeline.get(0)

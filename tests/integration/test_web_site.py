@@ -7,7 +7,6 @@ import runpy
 import shutil
 import subprocess
 import sys
-import time
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -19,6 +18,7 @@ import pytest
 from flask.testing import FlaskClient
 
 from tests.play.visitor import Visitor
+from tests.waiting import wait_until
 from tinysns.client import BlockingClient
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.local.ports import free_ports
@@ -29,13 +29,6 @@ SITE = Path(__file__).parents[2] / "examples/web"
 MARKUP = "<img src=x onerror=document.title='run'>"
 THREADS = 8  # of each worker: far fewer than the tabs that are closed
 TABS_AT_ONCE = 5  # a browser has six connections to a server
-
-
-def wait_until(holds: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + 120
-    while not holds():
-        assert time.monotonic() < deadline, what
-        time.sleep(0.05)
 
 
 def status_of(address: str, cookie: str = "", **form: str) -> int:
@@ -69,7 +62,7 @@ def site(cluster: LocalCluster) -> Iterator[str]:
     environment = os.environ | {"SNS_ROUTERS": ",".join(cluster.client_routers), "SNS_CA": str(cluster.ca)}
     with subprocess.Popen((sys.executable, "-m", "gunicorn", *options, "app:app"), env=environment) as server:
         try:
-            wait_until(answers, "the site answers")
+            wait_until(answers, "the site answers", pause_seconds=0.05)
             yield f"http://{address}"
         finally:
             server.terminate()
@@ -164,13 +157,13 @@ def test_fifty_closed_tabs_leave_no_thread_or_timeline_behind(
     for visitor in browsers:
         visitor.open(f"{site}/@ann", 760, 560, "light")
     for _ in range(50 // (2 * TABS_AT_ONCE)):
-        wait_until(lambda: open_timelines(cluster) == 0, "no timeline is open")
+        wait_until(lambda: open_timelines(cluster) == 0, "no timeline is open", pause_seconds=0.05)
         visitors = browsers * TABS_AT_ONCE
         tabs = [(visitor, visitor.ask("Target.createTarget", url=f"{site}/")["targetId"]) for visitor in visitors]
-        wait_until(lambda: open_timelines(cluster) >= THREADS - 1, "a worker would be full")
+        wait_until(lambda: open_timelines(cluster) >= THREADS - 1, "a worker would be full", pause_seconds=0.05)
         for visitor, tab in tabs:
             visitor.ask("Target.closeTarget", targetId=tab)
-    wait_until(lambda: open_timelines(cluster) == 0, "no timeline is open")
+    wait_until(lambda: open_timelines(cluster) == 0, "no timeline is open", pause_seconds=0.05)
     assert {status_of(f"{site}/@ann") for _ in range(4 * THREADS)} == {200}
 
 

@@ -5,12 +5,12 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
+from tests.waiting import wait_until
 from tinysns.local import keeper
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.local.local_settings import to_toml
@@ -46,10 +46,7 @@ def test_no_process_outlives_the_one_that_started_the_cluster(tmp_path: Path, nu
         assert len(processes(tmp_path)) == 2  # the router and the master
         player.send_signal(number)
         player.wait(120)
-    deadline = time.monotonic() + 60
-    while processes(tmp_path):
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    wait_until(lambda: not processes(tmp_path), "all processes have ended")
 
 
 async def test_the_next_cluster_in_a_folder_has_the_data_of_the_last_one(tmp_path: Path) -> None:

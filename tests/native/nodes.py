@@ -14,9 +14,11 @@ from typing import Any, TypeVar
 
 import raftnode
 
+from tests.waiting import wait_until
 from tinysns.local.ports import free_ports
 from tinysns.wire.v1 import log_pb2
 
+ROOT = Path(__file__).parents[2]
 PATIENCE_SECONDS = 60.0
 T = TypeVar("T")
 
@@ -132,9 +134,8 @@ class Process:
     def __init__(self, folder: Path, node: int, peers: Mapping[int, str], incarnation: int = 1, **more: Any) -> None:
         self.id = node
         settings = {"folder": str(folder), "node": node, "peers": peers, "incarnation": incarnation, "more": more}
-        self._process = subprocess.Popen(
-            [sys.executable, __file__, json.dumps(settings)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
-        )
+        command = (sys.executable, "-m", "tests.native.nodes", json.dumps(settings))
+        self._process = subprocess.Popen(command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def tell(self, **question: Any) -> None:
         """Asks without waiting for the answer; `answer` must follow."""
@@ -169,15 +170,6 @@ class Process:
                     stream.close()
 
 
-def wait_for(done: Callable[[], T | None], seconds: float = PATIENCE_SECONDS) -> T:
-    """What `done` returns once that is true."""
-    deadline = time.monotonic() + seconds
-    while not (result := done()):
-        assert time.monotonic() < deadline
-        time.sleep(0.005)
-    return result
-
-
 def leading(processes: Sequence[Process]) -> Process:
     """Waits until all agree who leads."""
 
@@ -188,7 +180,7 @@ def leading(processes: Sequence[Process]) -> Process:
         leads = leader_id in answers and answers[leader_id]["role"] == raftnode.LEADER
         return next((p for p in processes if p.id == leader_id), None) if leads and not others else None
 
-    return wait_for(agreed)
+    return wait_until(agreed, "one leader, known to all")
 
 
 def _serve(settings: dict[str, Any]) -> None:

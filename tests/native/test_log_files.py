@@ -6,7 +6,9 @@ from pathlib import Path
 
 import pytest
 import raftnode
-from nodes import Member, Process, free_addresses, leading, running, wait_for
+from nodes import Member, Process, free_addresses, leading, running
+
+from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.tier("main")]
 
@@ -34,11 +36,11 @@ def grow_and_kill(folder: Path, peers: dict[int, str], incarnation: int, applied
             before = member.ask()["applied"]
             for _ in range(21):
                 member.ask(propose=[secrets.token_urlsafe(37_500)])  # the log cannot compress it
-            wait_for(lambda: member.ask()["pending"] == 0 and member.ask()["applied"] > before)  # noqa: B023
+            wait_until(lambda: member.ask()["pending"] == 0 and member.ask()["applied"] > before)  # noqa: B023
         if compacts:
-            wait_for(lambda: member.ask()["log_bytes"] > 9 * MIB)  # it is measured only a few times a second
+            wait_until(lambda: member.ask()["log_bytes"] > 9 * MIB)  # it is measured only a few times a second
             member.ask(compact=1)
-            wait_for(lambda: member.ask()["log_bytes"] <= COMPACTED_BYTES)
+            wait_until(lambda: member.ask()["log_bytes"] <= COMPACTED_BYTES)
         return int(member.ask()["applied"])
     finally:
         member.kill()
@@ -60,7 +62,7 @@ def test_a_start_deletes_the_files_before_a_gap_and_counts_the_others(tmp_path: 
     with running(Member(tmp_path, 1, peers, 2, applied, **SMALL_FILES)) as (member,):
         assert needed <= set(sizes(tmp_path))
         assert min(name for name in sizes(tmp_path) if "raftlog" in name) > f"{4:016}"
-        wait_for(lambda: member.node.status().log_bytes == sum(sizes(tmp_path).values()))
+        wait_until(lambda: member.node.status().log_bytes == sum(sizes(tmp_path).values()))
 
 
 def test_a_log_that_has_lost_a_file_keeps_all_others(tmp_path: Path, peers: dict[int, str]) -> None:

@@ -10,9 +10,10 @@ from typing import Any
 
 import pytest
 import raftnode
-from nodes import Member, Process, free_addresses, leader, leading, running, until, wait_for
+from nodes import Member, Process, free_addresses, leader, leading, running, until
 
 from tests import certificates
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.cluster
 
@@ -294,13 +295,13 @@ def test_a_killed_leader_is_replaced_and_comes_back(tmp_path: Path, count: int, 
             for writer, name in ((leads, "leader"), (survivor, "survivor")):
                 expected.append(f"{kill}-{name}")
                 writer.ask(propose=[expected[-1]])
-                wait_for(lambda: all(has(member, expected) for member in members.values()))
+                wait_until(lambda: all(has(member, expected) for member in members.values()))
             leads.kill()
             expected.append(f"{kill}-meanwhile")
             survivor.ask(propose=[expected[-1]])
-            wait_for(lambda: has(survivor, expected))  # noqa: B023
+            wait_until(lambda: has(survivor, expected))  # noqa: B023
             members[leads.id] = Process(tmp_path, leads.id, peers, incarnation=kill + 2, **more)
-            wait_for(lambda: all(has(member, expected) for member in members.values()))
+            wait_until(lambda: all(has(member, expected) for member in members.values()))
     finally:
         for member in members.values():
             member.kill()
@@ -317,9 +318,9 @@ def test_a_leader_whose_python_pauses_keeps_leading(tmp_path: Path) -> None:
         while time.monotonic() < until_then:
             expected.append(str(len(expected)))
             others[0].ask(propose=[expected[-1]])
-            wait_for(lambda: all(has(member, expected) for member in others))
+            wait_until(lambda: all(has(member, expected) for member in others))
         leads.answer()
-        wait_for(lambda: has(leads, expected))
+        wait_until(lambda: has(leads, expected))
         assert leading(members) is leads
         assert {member.ask()["term"] for member in members} == {term}
 
@@ -331,7 +332,7 @@ def test_a_leader_whose_python_is_stuck_hands_over(tmp_path: Path, how: str, stu
         others = [member for member in members if member is not leads]
         leads.tell(**{how: 300})
         others[0].ask(propose=["something that it ought to take"])
-        wait_for(lambda: others[0].ask()["leader"] not in (0, leads.id))
+        wait_until(lambda: others[0].ask()["leader"] not in (0, leads.id))
 
 
 def test_a_resumed_follower_does_not_disturb_the_cluster(tmp_path: Path) -> None:
@@ -342,9 +343,9 @@ def test_a_resumed_follower_does_not_disturb_the_cluster(tmp_path: Path) -> None
         others[0].signal(signal.SIGSTOP)
         time.sleep(2.5)  # the fault: longer than any election timeout
         leads.ask(propose=["meanwhile"])
-        wait_for(lambda: has(leads, ["meanwhile"]))
+        wait_until(lambda: has(leads, ["meanwhile"]))
         others[0].signal(signal.SIGCONT)
-        wait_for(lambda: has(others[0], ["meanwhile"]))
+        wait_until(lambda: has(others[0], ["meanwhile"]))
         assert {member.ask()["term"] for member in members} == {term}
 
 
@@ -354,10 +355,10 @@ def test_a_stopped_leader_is_replaced_and_follows_when_it_goes_on(tmp_path: Path
         others = [member for member in members if member is not leads]
         leads.signal(signal.SIGSTOP)
         others[0].ask(propose=["meanwhile"])
-        wait_for(lambda: all(has(member, ["meanwhile"]) for member in others))
-        wait_for(lambda: others[0].ask()["leader"] not in (0, leads.id))
+        wait_until(lambda: all(has(member, ["meanwhile"]) for member in others))
+        wait_until(lambda: others[0].ask()["leader"] not in (0, leads.id))
         leads.signal(signal.SIGCONT)
-        wait_for(lambda: has(leads, ["meanwhile"]))
+        wait_until(lambda: has(leads, ["meanwhile"]))
         leading(members)  # they agree again
 
 
@@ -370,7 +371,7 @@ def test_a_raised_timeout_covers_a_hang_of_the_leader(tmp_path: Path, timeout: s
         time.sleep(1.5)  # the fault: longer than any timeout is by default
         leads.signal(signal.SIGCONT)
         leads.ask(propose=["afterwards"])
-        wait_for(lambda: all(has(member, ["afterwards"]) for member in members))
+        wait_until(lambda: all(has(member, ["afterwards"]) for member in members))
         assert {member.ask()["term"] for member in members} == {term}
 
 
@@ -424,7 +425,7 @@ def test_a_damaged_entry_that_a_follower_needs_is_explained_by_the_next_start(tm
             for command in commands:
                 stored = members[0].ask()["applied"]
                 members[0].ask(propose=[command])
-                wait_for(lambda: all(member.ask()["applied"] > stored for member in members))  # noqa: B023
+                wait_until(lambda: all(member.ask()["applied"] > stored for member in members))  # noqa: B023
             return int(members[0].ask()["applied"])
 
         members = [start(node, 1) for node in peers]
@@ -435,7 +436,7 @@ def test_a_damaged_entry_that_a_follower_needs_is_explained_by_the_next_start(tm
         last = store(members, "before", "it rots", *map(str, range(10)))
         for member in members:  # the one that was killed is behind, but not behind the log's beginning
             member.ask(compact=14)
-            wait_for(lambda: member.ask()["first"] > 2)  # noqa: B023
+            wait_until(lambda: member.ask()["first"] > 2)  # noqa: B023
         last = store(members, "after")  # it is on both disks, so what was written before is there, too
         for member in members:
             member.kill()

@@ -5,12 +5,12 @@ import re
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Self
 
+from tests.waiting import wait_until
 from tinysns.local import keeper
 
 USER_ID = 65534  # nobody
@@ -68,10 +68,7 @@ class Playground:
         return [*keeper._processes(str(self.folder)), *([self.folder] if self.folder.exists() else [])]
 
     def wait_until_nothing_is_left(self) -> None:
-        deadline = time.monotonic() + 120
-        while left := self.left():
-            assert time.monotonic() < deadline, left
-            time.sleep(0.05)
+        wait_until(lambda: not self.left(), lambda: f"the end of {self.left()}", pause_seconds=0.05)
 
 
 @contextmanager

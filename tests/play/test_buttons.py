@@ -9,6 +9,7 @@ import random
 import re
 import threading
 import time
+import traceback
 import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -18,6 +19,7 @@ from typing import Any
 import pytest
 
 from tests.play.running import Playground, watch
+from tests.waiting import wait_until
 from tinysns.cli import status_table, why
 from tinysns.domain.advice import Place
 from tinysns.operators.evidence import overview_of
@@ -29,7 +31,6 @@ pytestmark = pytest.mark.cluster
 Button = tuple[str, dict[str, Any]]
 SERVING = ("leader", "standby", "reader")
 UNFIT = re.compile(r"playbook|systemctl|sudo|firewall|on 127\.0\.0\.1|for [\d.]+ s")
-WAIT_SECONDS = 120
 
 
 class Page:
@@ -62,12 +63,19 @@ class Page:
 
 
 def eventually(check: Callable[[], None]) -> None:
-    deadline = time.monotonic() + WAIT_SECONDS
-    while time.monotonic() < deadline:
-        with suppress(AssertionError):
-            return check()
-        time.sleep(0.2)
-    return check()
+    """Repeat the check until its assertions hold."""
+    failure = ""
+
+    def passes() -> bool:
+        nonlocal failure
+        try:
+            check()
+        except AssertionError:
+            failure = traceback.format_exc()
+            return False
+        return True
+
+    wait_until(passes, lambda: f"{check.__name__} passes\n{failure}", pause_seconds=0.2)
 
 
 class Faults:

@@ -4,12 +4,12 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
 
 import tinysns
+from tests.waiting import wait_until
 from tinysns.lessons.broken import source_of
 from tinysns.lessons.catalog import LESSONS
 from tinysns.local import keeper
@@ -49,7 +49,8 @@ def test_an_interrupted_lesson_leaves_nothing(tmp_path_factory: pytest.TempPathF
         (folder,) = temporary.iterdir()
         process.send_signal(ending)
         assert process.wait() == (130 if ending is signal.SIGINT else -signal.SIGKILL)
-    deadline = time.monotonic() + 120
-    while left := [*keeper._processes(str(folder)), *temporary.iterdir()]:
-        assert time.monotonic() < deadline, left
-        time.sleep(0.05)
+
+    def left() -> list[object]:
+        return [*keeper._processes(str(folder)), *temporary.iterdir()]
+
+    wait_until(lambda: not left(), lambda: f"the end of {left()}", pause_seconds=0.05)

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.replication.cluster import until
+from tests.waiting import until
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.play.users import FOLLOWER, WRITER, Users
 from tinysns.runtime.tasks import Tasks

@@ -2,13 +2,11 @@
 
 import base64
 import json
-import time
 from pathlib import Path
 from typing import Any, cast
 
 from tests.chaos.report.browser import Page
-
-_WAIT_SECONDS = 180
+from tests.waiting import wait_until
 
 
 class _Address(str):
@@ -32,11 +30,11 @@ class Visitor(Page):
 
     def wait_for(self, expression: str) -> Any:
         """Return the value of a JavaScript expression once it is true."""
-        deadline = time.monotonic() + _WAIT_SECONDS
-        while not (value := self.value(expression)):
-            assert time.monotonic() < deadline, (expression, self.errors, self.value("document.body.innerText"))
-            time.sleep(0.1)
-        return value
+
+        def what() -> str:
+            return f"{expression}; errors: {self.errors}; page: {self.value('document.body.innerText')}"
+
+        return wait_until(lambda: self.value(expression), what, pause_seconds=0.1)
 
     def see(self, selector: str, pattern: str = ".+") -> str:
         """Wait for an element whose text matches, and return the match."""

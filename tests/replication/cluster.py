@@ -6,7 +6,6 @@ state. (Real SIGKILLs of real processes are in tests/integration.)
 
 import asyncio
 import contextlib
-import time
 from collections.abc import AsyncIterator, Callable, Mapping
 from pathlib import Path
 
@@ -14,6 +13,7 @@ import raftnode
 
 from tests.replication.network import Network
 from tests.storage.logs import lower_level
+from tests.waiting import until
 from tinysns.domain import levels
 from tinysns.domain.writes import Answer, Command, Write
 from tinysns.local.ports import free_ports
@@ -28,14 +28,6 @@ from tinysns.wire.v1 import master_pb2, master_pb2_grpc
 
 CLUSTER_ID = "test-cluster"
 Durations = Callable[["Member"], Mapping[str, float]]  # for a member that starts, by their names in timing.rs
-
-
-async def until(condition: Callable[[], object], what: str, seconds: float = 60.0) -> None:
-    """Poll with a deadline, because the code under test has no event to wait for."""
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end, f"not within {seconds} s: {what}"
-        await asyncio.sleep(0.005)
 
 
 class _Service(master_pb2_grpc.MasterServicer):

@@ -14,8 +14,9 @@ import tempfile
 from pathlib import Path
 from weakref import WeakKeyDictionary
 
-from tests.replication.cluster import Cluster, Member, running, until
+from tests.replication.cluster import Cluster, Member, running
 from tests.replication.faults import FAULTS, Fault
+from tests.waiting import until
 from tinysns.domain.positions import end_of
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Command, Follow, Login, Outcome, Post, Unfollow, Write
 from tinysns.replication import applier

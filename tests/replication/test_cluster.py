@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from tests.replication.bad_disks import SmallDisk, small_disk
-from tests.replication.cluster import Member, running, until
+from tests.replication.cluster import Member, running
 from tests.replication.faults import hanging_database
+from tests.waiting import until
 from tinysns.domain import pace
 from tinysns.domain.events import Elected
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS

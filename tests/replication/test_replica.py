@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.replication.cluster import running, until
+from tests.replication.cluster import running
+from tests.waiting import until
 from tinysns.domain.writes import Command, Follow, Login, Outcome, Post
 from tinysns.replication.interface import Overloaded
 from tinysns.storage.lookups import Lookups

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.replication.cluster import Cluster, Member, running, until
+from tests.replication.cluster import Cluster, Member, running
+from tests.waiting import until
 from tinysns.domain.writes import Answer, Login, Outcome, Post
 from tinysns.replication import applier, snapshot_fetcher
 from tinysns.replication.interface import NotServing

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.replication.cluster import Cluster, Member, running, until
+from tests.replication.cluster import Cluster, Member, running
 from tests.storage.logs import entry, item_entry, state_at
+from tests.waiting import until
 from tinysns.domain import levels
 from tinysns.domain.writes import Command, Login, Post
-from tinysns.local.local_cluster import until as until_true
 from tinysns.replication import survey
 from tinysns.replication.retention_limit import RetentionLimit
 from tinysns.runtime.settings import Consensus
@@ -120,5 +120,5 @@ async def test_a_lower_limit_comes_into_force_while_posts_are_in_flight(tmp_path
             return 5 <= kept(cluster.members[1]) <= 10
 
         await in_force(cluster, 5)
-        await until_true(settles, "the marks follow the new limit")
+        await until(settles, "the marks follow the new limit")
         await cluster.equal()

@@ -11,8 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.replication.cluster import Cluster, Member, running, until
+from tests.replication.cluster import Cluster, Member, running
 from tests.storage.logs import Log
+from tests.waiting import until
 from tinysns.domain.writes import Command, Deletion, Follow, Login, Outcome, Post, Unfollow
 from tinysns.master.member_data import reclaim_space
 from tinysns.master.snapshot_sender import SnapshotSender

@@ -196,7 +196,7 @@ async def test_a_burst_of_calls_is_served_up_to_the_limit_and_refused_beyond_it(
         calls = [start(b"", timeout=120) for _ in range(served + refused)]
         for call in calls:
             call.add_done_callback(ended.append)
-        await waiting.until(lambda: len(ended) >= refused, 120)
+        await waiting.until(lambda: len(ended) >= refused, seconds=120)
         go_on.set()
         codes = Counter([(await call.code()).name for call in calls])
     assert codes == {"OK": served, "RESOURCE_EXHAUSTED": refused}

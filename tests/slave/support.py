@@ -1,6 +1,5 @@
 """Real slaves on loopback, each with a folder and ports of its own; everything that was started is ended."""
 
-import asyncio
 import contextlib
 import json
 import os
@@ -14,6 +13,7 @@ from pathlib import Path
 
 import grpc
 
+from tests.waiting import until
 from tinysns.local import keeper
 from tinysns.local.ports import free_ports
 from tinysns.rpc.channels import open_channel
@@ -106,11 +106,15 @@ class Host:
         return None
 
     async def until(self, what: str, holds: Callable[[slave_pb2.SlaveStatus], bool]) -> slave_pb2.SlaveStatus:
-        """Waits until the slave's status is so."""
-        deadline = time.monotonic() + DEADLINE_SECONDS
-        while (status := await self.status()) is None or not holds(status):
-            assert time.monotonic() < deadline, f"not {what}: {status}\n{self.log.read_text()}"
-            await asyncio.sleep(0.02)
+        """Return the first status of the slave for which the condition holds."""
+        status = None
+
+        async def has_it() -> bool:
+            nonlocal status
+            status = await self.status()
+            return status is not None and holds(status)
+
+        await until(has_it, lambda: f"{what}; the status is {status}\n{self.log.read_text()}", pause_seconds=0.02)
         return status
 
     async def serving(self, besides: int = 0) -> slave_pb2.SlaveStatus:

@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.replication.cluster import running, until
+from tests.replication.cluster import running
 from tests.storage.logs import CLUSTER, Log
+from tests.waiting import until
 from tinysns.domain.writes import Login, Outcome
 from tinysns.replication.interface import NotServing
 from tinysns.storage import state
@@ -90,7 +91,7 @@ async def test_a_master_reports_a_locked_state_and_continues_afterwards(tmp_path
             with pytest.raises(NotServing, match=rf"h1: .*\(pid {pid}\) holds a lock on the state"):
                 await leader.write(5, 2, Login("bob"), seconds=60)
             assert leader.replica.view.leads
-        await until(lambda: not leader.replica.problem, "it serves again", 60)
+        await until(lambda: not leader.replica.problem, "it serves again")
         assert (await leader.write(5, 2, Login("bob"), seconds=60)).outcome is Outcome.DONE
 
 
