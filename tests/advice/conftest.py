@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 @pytest.fixture(scope="package")
 def _shared_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator["LocalCluster"]:
-    from tests.integration.crashes import UNDISTURBED
+    from tests.integration.options import UNDISTURBED
 
     folder = tmp_path_factory.mktemp("advice") / "playbooks"  # no name in a path may change a diagnosis
     with cluster_with([rewords], folder, can_be_cut=True, settings={"master": {"consensus": UNDISTURBED}}) as cluster:

@@ -8,42 +8,36 @@ from typing import Any
 
 import pytest
 
-from tests.integration.crashes import UNDISTURBED
-from tests.integration.forgiving_slave import FORGIVING
-from tests.integration.patient_master import PATIENT_MASTER
+from tests.integration.options import with_defaults
 from tinysns.domain.advice import Place
 from tinysns.local.local_cluster import LocalCluster
 
-CLUSTER = {
-    # A hung master is killed soon, but not one that a busy machine keeps waiting for a moment.
-    "settings": {"slave": {"silence_seconds": 4.0}, "master": {"consensus": UNDISTURBED}},
-    "run_master": PATIENT_MASTER,
-    "run_slave": FORGIVING,
-}
 _cases = itertools.count(1)
 
 
 @pytest.fixture
 def make_service(tmp_path: Path) -> Iterator[Callable[..., LocalCluster]]:
-    """For a test that needs one of its own."""
+    """Make a cluster for one test. Its options are merged with the defaults of options.py."""
     with ExitStack() as stack:
 
         def make(hosts: int = 3, **options: Any) -> LocalCluster:
-            return stack.enter_context(LocalCluster(tmp_path, hosts, **options))
+            return stack.enter_context(LocalCluster(tmp_path, hosts, **with_defaults(options)))
 
         yield make
 
 
 @pytest.fixture(scope="module")
 def _shared_service(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    with LocalCluster(tmp_path_factory.mktemp("service"), **getattr(request.module, "CLUSTER", CLUSTER)) as service:
+    options = with_defaults(getattr(request.module, "CLUSTER", {}))
+    with LocalCluster(tmp_path_factory.mktemp("service"), **options) as service:
         yield service
 
 
 @pytest.fixture
 async def service(_shared_service: LocalCluster) -> AsyncIterator[LocalCluster]:
-    """A cluster that is ready. All tests of a file share it, and the file can set its options in `CLUSTER`.
+    """A cluster that is ready. All tests of a file share it.
 
+    The file can set options in `CLUSTER`, which are merged with the defaults of options.py.
     Processes that an earlier test has killed run again. No slave or router may end by itself.
     """
     _shared_service.start()

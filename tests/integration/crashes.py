@@ -3,23 +3,13 @@
 import json
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 from tests.integration.faulty_master import DIE_AT, DIED_AT
-from tests.integration.forgiving_slave import FORGIVING
 from tinysns.domain.writes import Follow, Login, Post, Unfollow, Write
 from tinysns.local.local_cluster import LocalCluster, until
 
-UNDISTURBED = {"disk_stall_ms": 60_000, "election_ms": 1500}
-"""Consensus settings. On a busy machine a disk may stall for a second, and a leader may have to wait for a processor.
-Leadership then moves by itself."""
-
-
-def crashable_cluster(**slave_settings: float) -> dict[str, Any]:
-    """Return options for a LocalCluster with masters of faulty_master.py. Its leader leads until it dies."""
-    run_master = (str(Path(__file__).with_name("faulty_master.py")),)
-    settings = {"master": {"consensus": UNDISTURBED}, "slave": slave_settings}
-    return {"hosts": 3, "settings": settings, "run_master": run_master, "run_slave": FORGIVING}
+CRASHABLE = {"hosts": 3, "run_master": (str(Path(__file__).with_name("faulty_master.py")),)}
+"""Options of a cluster with the masters of faulty_master.py."""
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,6 @@ from pathlib import Path
 import grpc
 import pytest
 
-from tests.integration import conftest
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import sns_pb2 as v1
@@ -17,7 +16,7 @@ from tinysns.wire.v1 import sns_pb2_grpc as v1_grpc
 
 pytestmark = pytest.mark.cluster
 
-CLUSTER = conftest.CLUSTER | {"hosts": 1}
+CLUSTER = {"hosts": 1}
 
 
 def run(*arguments: str) -> subprocess.CompletedProcess[str]:

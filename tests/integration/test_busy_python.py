@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.crashes import crashable_cluster
+from tests.integration.crashes import CRASHABLE
 from tests.integration.faulty_master import GATE
 from tests.signpost import Signpost
 from tinysns.client import Client, Limits
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.cluster
 
 POSTS = 50
 PATIENT = Limits(try_seconds=60.0, deadline_seconds=120.0)  # the answers are to come from the standby that was asked
-CLUSTER = crashable_cluster(silence_seconds=600.0)
+CLUSTER = CRASHABLE | {"settings": {"slave": {"silence_seconds": 600.0}}}
 
 
 def waits_for_a_lock(pid: int) -> bool:

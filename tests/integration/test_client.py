@@ -8,7 +8,6 @@ from contextlib import aclosing, contextmanager
 
 import pytest
 
-from tests.integration.forgiving_slave import FORGIVING
 from tinysns.client import Client, CursorAhead
 from tinysns.client._links import timing
 from tinysns.local.local_cluster import LocalCluster, until
@@ -18,7 +17,7 @@ pytestmark = pytest.mark.cluster
 
 # The slave of a stopped master kills it only after that, so that here the client is on its own.
 PATIENT = {"silence_seconds": 600.0}
-CLUSTER = {"hosts": 3, "settings": {"slave": PATIENT}, "run_slave": FORGIVING}
+CLUSTER = {"hosts": 3, "settings": {"slave": PATIENT}}
 
 
 @pytest.fixture(params=["available", "balanced"])

@@ -12,7 +12,6 @@ import grpc
 import pytest
 
 from tests.course_replies import REPLIES
-from tests.integration import conftest
 from tests.integration.course_clients import (
     CALL_SECONDS,
     EDITION2026,
@@ -30,7 +29,7 @@ from tinysns.rpc.server import VANISHED_SECONDS
 
 pytestmark = pytest.mark.cluster
 
-CLUSTER = conftest.CLUSTER | {"hosts": 3}
+CLUSTER = {"hosts": 3}
 LINES = [f"{n:0250}" for n in range(2000)]
 _numbers = itertools.count()
 

@@ -9,6 +9,7 @@ from contextlib import closing
 import grpc
 import pytest
 
+from tests.integration.options import UNPATCHED
 from tinysns.cli import why
 from tinysns.cli.status_table import problem_lines
 from tinysns.domain.advice import Place
@@ -37,7 +38,7 @@ async def until_explained(service: LocalCluster, host: str, cause: str) -> None:
 async def test_a_damaged_entry_is_explained_by_status_and_why_and_tried_again_slowly(
     make_service: Callable[..., LocalCluster],
 ) -> None:
-    service = make_service(3)
+    service = make_service(3, **UNPATCHED)  # the slave must back off
     service.start()
     await service.ready()
     leader = await service.leader()
@@ -82,7 +83,7 @@ async def read_the_digest(channel: grpc.aio.Channel) -> None:
 async def test_a_master_whose_read_finds_a_damaged_database_stops_serving(
     make_service: Callable[..., LocalCluster], damage, read
 ) -> None:
-    service = make_service(3)
+    service = make_service(3, **UNPATCHED)
     service.start()
     await service.ready()
     texts = [f"post {number:03}".ljust(200, "x") for number in range(300)]

@@ -20,7 +20,7 @@ from functools import partial
 import pytest
 
 from tests.integration import bursts
-from tests.integration.forgiving_slave import FORGIVING
+from tests.integration.options import QUICK_ELECTIONS
 from tests.integration.subscribers import (
     SECONDS,
     CourseSubscriber,
@@ -292,7 +292,8 @@ async def one_round(run: Run, number: int, fault: tuple[signal.Signals, str]) ->
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("READ_SEEDS", "1"))))
 async def test_every_way_to_read_agrees_with_a_model(make_service: Callable[..., LocalCluster], seed: int) -> None:
-    service = make_service(3, readers=1, settings={"master": {"retention_posts": KEEP_POSTS}}, run_slave=FORGIVING)
+    master = QUICK_ELECTIONS | {"retention_posts": KEEP_POSTS}  # the model holds with any leader, and many leaders hang
+    service = make_service(3, readers=1, settings={"master": master})
     service.start()
     await service.ready()
     async with AsyncExitStack() as stack:

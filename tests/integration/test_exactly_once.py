@@ -12,7 +12,7 @@ import pytest
 
 from tests.client.model import Model
 from tests.integration.checks import check_masters
-from tests.integration.crashes import PlannedCrash, crashable_cluster
+from tests.integration.crashes import CRASHABLE, PlannedCrash
 from tests.signpost import Signpost
 from tests.waiting import until
 from tinysns.client import Client
@@ -42,7 +42,7 @@ CASES = [
     for case in POINTS_AND_KINDS
     if (through, case[0]) != ("standby", "proposed")
 ]
-CLUSTER = crashable_cluster()
+CLUSTER = CRASHABLE
 
 
 @pytest.mark.parametrize(("through", "point", "kind"), CASES)

@@ -14,7 +14,7 @@ import pytest
 from tests.client.model import Model
 from tests.integration.checks import check_masters
 from tests.integration.course_clients import SNS, Stream, User
-from tests.integration.crashes import PlannedCrash, crashable_cluster
+from tests.integration.crashes import CRASHABLE, PlannedCrash
 from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command, Follow, Login, Post, Unfollow, Write
 from tinysns.local.local_cluster import LocalCluster
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.cluster
 USERS = 8
 POSTS = 60
 TYPING_SECONDS = 0.001  # for each line. A stream packs what comes at once into one write: here there are to be several
-CLUSTER = crashable_cluster()
+CLUSTER = CRASHABLE
 
 
 def address_of(service: LocalCluster, through: str, leader: str) -> str:

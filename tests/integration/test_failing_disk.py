@@ -7,7 +7,6 @@ from pathlib import Path
 import grpc
 import pytest
 
-from tests.integration.forgiving_slave import FORGIVING
 from tests.integration.traffic import Traffic
 from tests.replication.bad_disks import failing_disk
 from tinysns.local.local_cluster import LocalCluster, until
@@ -19,7 +18,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.root]
 async def test_a_leader_with_a_failing_disk_ends_and_returns_with_all_data(
     tmp_path: Path, make_service: Callable[..., LocalCluster]
 ) -> None:
-    service = make_service(3, run_slave=FORGIVING)  # until the disk is healed it is started again and again
+    service = make_service(3)
     with failing_disk(tmp_path, tmp_path / "h2/data") as disk:
         try:
             service.start()

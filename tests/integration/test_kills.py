@@ -16,6 +16,9 @@ from tinysns.local.local_cluster import LocalCluster, until
 
 pytestmark = pytest.mark.cluster
 
+# A hung master is killed soon, but not one that a busy machine keeps waiting for a moment.
+CLUSTER = {"settings": {"slave": {"silence_seconds": 4.0}}}
+
 
 @pytest.mark.tier("main")
 async def test_kills_of_the_leader_lose_and_duplicate_nothing(service: LocalCluster) -> None:

@@ -11,14 +11,14 @@ import grpc
 import pytest
 
 from tests.course.clients import CourseClient
-from tests.integration import conftest
+from tests.integration.options import UNPATCHED
 from tinysns.course.held_posts import MAX_TOTAL_HELD_BYTES
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.wire.csce438.sns_pb2 import Message
 
 pytestmark = [pytest.mark.cluster, pytest.mark.minutes]
 
-CLUSTER = conftest.CLUSTER | {"hosts": 1}
+CLUSTER = {"hosts": 1}
 CLIENTS = 4000
 at_both_ports = pytest.mark.parametrize("process", ["router", "master"])
 
@@ -48,7 +48,7 @@ async def test_clients_that_post_to_full_disks_and_hang_up_fill_neither_memory_n
 ) -> None:
     streams, reserve_mb = 2500, shutil.disk_usage(tmp_path).free * 14 // 10 >> 20  # so that the disk counts as full
     settings = {"slave": {"silence_seconds": 60.0}, "master": {"reserve_mb": reserve_mb}}
-    service = make_service(1, settings=settings)
+    service = make_service(1, settings=settings, **UNPATCHED)  # a patient master would wait for space at its end
     service.start()
     await service.ready()
 

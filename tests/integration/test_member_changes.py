@@ -11,7 +11,6 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.integration import conftest
 from tests.integration.traffic import Traffic
 from tinysns.cli import status_table, why
 from tinysns.client import Definite, Unreachable
@@ -22,7 +21,7 @@ from tinysns.operators import members, status
 
 pytestmark = pytest.mark.cluster
 
-CLUSTER = conftest.CLUSTER | {"hosts": 3, "readers": 2}
+CLUSTER = {"hosts": 3, "readers": 2}
 HOWEVER_SLOW_SECONDS = 300.0
 
 

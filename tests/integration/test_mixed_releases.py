@@ -10,6 +10,7 @@ from subprocess import PIPE
 import pytest
 
 from tests.integration.earlier_releases import COMMITS, NEIGHBOURS, python, unpack
+from tests.integration.options import QUICK_ELECTIONS, UNPATCHED
 from tests.integration.posting_program import LAST
 from tinysns.client import Refusal, User
 from tinysns.local.local_cluster import LocalCluster, until
@@ -18,6 +19,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.git]
 
 PROGRAM = Path(__file__).with_name("posting_program.py")
 POSTS = 100  # of each author, before and after the kill
+AS_RELEASED = UNPATCHED | {"settings": {"master": QUICK_ELECTIONS}}  # the checks hold with any leader
 
 
 @pytest.mark.parametrize("release", COMMITS)
@@ -25,7 +27,7 @@ async def test_an_earlier_library_works_with_these_servers(
     make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, release: str
 ) -> None:
     library = unpack(release, tmp_path_factory.mktemp("release"))
-    service = make_service()
+    service = make_service(**AS_RELEASED)
     service.start()
     await service.ready()
     command = (python(), "-P", PROGRAM, service.ca, *service.client_routers)
@@ -82,7 +84,7 @@ async def test_this_library_works_with_earlier_servers(
     program = servers / "python"
     program.write_text(f'#!/bin/sh\nPYTHONPATH={servers} exec {python()} "$@"\n')
     program.chmod(0o755)
-    service = make_service(python=program)
+    service = make_service(python=program, **AS_RELEASED)
     service.start()
     await service.ready()
     assert {(await service.master_status(name, 60)).release for name in service.names} == {release}

@@ -10,7 +10,6 @@ import pytest
 
 from chaos.hosts.local_inventory import inventory_of
 from chaos.hosts.status import observe
-from tests.integration.conftest import CLUSTER
 from tinysns.cli import causes
 from tinysns.client import Unreachable
 from tinysns.domain.problems import Code
@@ -27,7 +26,7 @@ LIMITS = replace(HOWEVER_SLOW, deadline_seconds=2.0, try_seconds=60.0)
 async def test_an_overload_is_reported_and_survives_the_kill_of_the_leader(
     make_service: Callable[..., LocalCluster],
 ) -> None:
-    service = make_service(**CLUSTER)
+    service = make_service()
     service.start()
     await service.ready()
     outcomes, posted = Counter[str](), []

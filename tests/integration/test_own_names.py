@@ -13,7 +13,6 @@ from pathlib import Path
 import pytest
 
 from plugins.plugin_utils import own_names
-from tests.integration.conftest import CLUSTER
 from tests.integration.traffic import Traffic
 from tinysns.local.local_cluster import LocalCluster, until
 
@@ -59,8 +58,7 @@ def sns(service: LocalCluster, host: str, *words: str | Path) -> None:
 async def test_starts_kills_snapshots_backups_and_a_restore_leave_only_listed_names(
     make_service: Callable[..., LocalCluster],
 ) -> None:
-    consensus = CLUSTER["settings"]["master"]["consensus"] | SHORT_LOG
-    service = make_service(**CLUSTER | {"settings": {"master": {"consensus": consensus}}})
+    service = make_service(settings={"master": {"consensus": SHORT_LOG}})
     service.start()
     await service.ready()
     host = service.names[0]

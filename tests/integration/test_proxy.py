@@ -13,7 +13,6 @@ import pytest
 
 from tests.integration.checks import digests_agree
 from tests.integration.course_clients import CALL_SECONDS, MESSENGER, SNS, Interface, Stream, User
-from tests.integration.forgiving_slave import FORGIVING
 from tinysns.local.local_cluster import LocalCluster, until
 
 pytestmark = pytest.mark.cluster
@@ -23,7 +22,7 @@ WORDS = {SNS: ("Follow Successful", "UnFollow Successful"), MESSENGER: ("Join Su
 LINES = 60
 TYPING_SECONDS = 0.01
 BURST = 10_000
-CLUSTER = {"hosts": 3, "settings": {"slave": {"silence_seconds": 4.0}}, "run_slave": FORGIVING}
+CLUSTER = {"hosts": 3, "settings": {"slave": {"silence_seconds": 4.0}}}
 
 
 @asynccontextmanager

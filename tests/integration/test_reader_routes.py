@@ -4,13 +4,12 @@ from contextlib import AsyncExitStack, aclosing
 
 import pytest
 
-from tests.integration import conftest
 from tests.integration.course_clients import SNS, User
 from tinysns.local.local_cluster import LocalCluster, until
 
 pytestmark = pytest.mark.cluster
 
-CLUSTER = conftest.CLUSTER | {"hosts": 3, "readers": 2}
+CLUSTER = {"hosts": 3, "readers": 2}
 EACH = 4
 
 

@@ -14,14 +14,13 @@ from pathlib import Path
 import pytest
 
 from tests.cli.terminal import Terminal, environment
-from tests.integration.forgiving_slave import FORGIVING
 from tinysns.client import Limits
 from tinysns.local.local_cluster import LocalCluster
 
 pytestmark = pytest.mark.cluster
 
 # The slaves do not kill stopped masters.
-CLUSTER = {"hosts": 3, "settings": {"slave": {"silence_seconds": 600.0}}, "run_slave": FORGIVING}
+CLUSTER = {"hosts": 3, "settings": {"slave": {"silence_seconds": 600.0}}}
 _friends = itertools.count(1)
 
 

@@ -13,6 +13,7 @@ import pytest
 from tests.integration.checks import digests_agree
 from tests.integration.earlier_releases import NEIGHBOURS, python, unpack
 from tests.integration.keyed_traffic import KeyedTraffic, earlier_library
+from tests.integration.options import UNPATCHED
 from tests.integration.test_releases import limit_is_stored
 from tinysns import __version__
 from tinysns.client import Client, Definite
@@ -40,7 +41,7 @@ class Hosts:
         program = folder / "python"
         program.write_text(f'#!/bin/sh\nPYTHONPATH=${{{HOST_VARIABLE}:-{folder}}}/release exec {python()} "$@"\n')
         program.chmod(0o755)
-        self.service = make_service(python=program, **options)
+        self.service = make_service(python=program, **UNPATCHED, **options)
         for name in self.service.names:
             (self.service.folder / name / "release").symlink_to(self.code)
         self.service.start()
