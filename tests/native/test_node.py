@@ -87,7 +87,7 @@ def test_a_read_sees_earlier_writes(tmp_path: Path, peers: dict[int, str]) -> No
 
 
 def test_leadership_is_handed_over(tmp_path: Path, peers: dict[int, str]) -> None:
-    with three(tmp_path, peers) as members:
+    with three(tmp_path, peers, durations_ms=UNHURRIED) as members:
         old = leader(members)
         until(lambda: len({contact.peer for contact in old.of(raftnode.Contact) if contact.up}) == 2, members)
         old.node.transfer()
@@ -147,7 +147,7 @@ def test_entries_that_python_does_not_take_arrive_later_and_complete(tmp_path: P
 
 
 def test_entries_of_others_may_wait_before_python_is_woken(tmp_path: Path, peers: dict[int, str]) -> None:
-    with three(tmp_path, peers) as members:
+    with three(tmp_path, peers, durations_ms=UNHURRIED) as members:
         leads = leader(members)
         lazy = next(member for member in members if not member.leads)
         others = [member for member in members if member is not lazy]
@@ -238,7 +238,7 @@ def test_a_returning_member_catches_up_from_the_log(tmp_path: Path, peers: dict[
 
 
 def test_a_member_behind_the_start_of_all_logs_needs_a_snapshot(tmp_path: Path, peers: dict[int, str]) -> None:
-    with running(Member(tmp_path, 1, peers), Member(tmp_path, 2, peers)) as members:
+    with running(*(Member(tmp_path, node, peers, durations_ms=UNHURRIED) for node in (1, 2))) as members:
         leads = leader(members)
         for number in range(50):
             leads.node.propose([b"%d" % number])

@@ -84,6 +84,8 @@ class Member:
         )
         self.settings = cluster.settings(self.node)
         self.replica = Replica(self.settings, CLUSTER_ID, self.native, self.state, self._crash)
+        self._usual_grace_seconds = self.replica._problems._grace_seconds
+        self.set_patience(cluster.is_patient)
         self.server = Server()
         master_pb2_grpc.add_MasterServicer_to_server(_Service(self), self.server.handlers)
         await self.server.start([cluster.masters[self.node]], [])
@@ -102,9 +104,9 @@ class Member:
         await self.replica.close()
         self.state.close()
 
-    def be_patient(self) -> None:
-        """Calls wait for the next leader for as long as a busy machine needs."""
-        self.replica._problems._grace_seconds = 60.0
+    def set_patience(self, is_patient: bool) -> None:
+        """Set how long calls wait after the next loss of the leader."""
+        self.replica._problems._grace_seconds = 60.0 if is_patient else self._usual_grace_seconds
 
     async def write(self, session: int, number: int, write: Write, seconds: float = 60.0) -> Answer:
         return await asyncio.wait_for(self.replica.submit(Command(session, number, write)), seconds)
@@ -122,6 +124,7 @@ class Cluster:
         )
         self.network: Network | None = None
         self.durations_ms: Durations = lambda _: {}
+        self.is_patient = True
         self.members = {n: Member(self, n) for n in self.nodes}
 
     def settings(self, node: int) -> MasterSettings:
@@ -193,12 +196,18 @@ async def running(
     retention_posts: int = 0,
     level: int = levels.NEWEST,
     durations_ms: Durations = lambda _: {},
+    is_patient: bool = True,
     **limits: float,
 ) -> AsyncIterator[Cluster]:
-    """`with_network`: use a network that can be cut. `logs`: other folders for the logs of some members."""
+    """Run a cluster. A busy machine can change its leader at any time, unless `election_ms` is raised.
+
+    `with_network`: use a network that can be cut. `logs`: other folders for the logs of some members.
+    `is_patient`: calls wait a minute for the next leader, instead of two election timeouts.
+    """
     patient = {"disk_stall_ms": 5000.0} | limits  # the disk of a busy machine may stall for a second
     cluster = Cluster(folder, size, Consensus(**patient), reserve_bytes, retention_posts)
     cluster.durations_ms = durations_ms
+    cluster.is_patient = is_patient
     for node, log in (logs or {}).items():
         cluster.members[node].log = log
     if with_network:

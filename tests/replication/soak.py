@@ -217,7 +217,8 @@ class Follower:
 
 
 async def soak(folder: Path, seed: int, size: int, seconds: float, faults: tuple[Fault, ...] = FAULTS) -> None:
-    async with running(folder, size, with_network=True, compact_every_entries=30, keep_entries=10) as cluster:
+    short_log = {"compact_every_entries": 30, "keep_entries": 10}
+    async with running(folder, size, with_network=True, is_patient=False, **short_log) as cluster:
         world = World(cluster, seed)
         sessions = [Session(world, number) for number in range(1, 5)]
         followers = [Follower(world, number) for number in range(2)]

@@ -46,7 +46,6 @@ async def test_a_killed_leader_is_replaced_and_waiting_writes_are_answered_once(
     async with running(tmp_path, size) as cluster:
         leader = await cluster.settled()
         other = next(m for m in cluster.alive if m is not leader)
-        other.be_patient()
         await other.write(5, 1, Login("ann"))
         writes = [asyncio.ensure_future(other.write(5, n, Post("ann", (f"post {n}",)))) for n in range(2, 60)]
         await asyncio.sleep(0.002)
@@ -105,6 +104,7 @@ async def test_fast_failover_does_not_wait_for_the_election_timeout(
 async def test_a_member_that_fell_silent_is_not_waited_for(tmp_path: Path) -> None:
     async with running(tmp_path, with_network=True) as cluster:
         leader = await cluster.settled()
+        leader.set_patience(False)
         cluster.network.isolate(leader.node)  # a network that drops all data
         await until(lambda: any(m.replica.view.leads for m in cluster.alive if m is not leader), "a leader besides it")
         other = next(m for m in cluster.alive if m is not leader)
@@ -188,6 +188,8 @@ async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_expiry(
         await leader.write(4, 1, Login("ann"))
         away, post = cluster.members[3], Post("ann", ("only once",))
         await until(lambda: away.replica.applied_index == leader.replica.applied_index, "all are equal")
+        await cluster.settled()
+        away.set_patience(False)
         cluster.network.isolate(away.node)
         held = asyncio.ensure_future(away.write(5, 1, post, seconds=60))
         await leader.write(5, 1, post)
@@ -195,6 +197,7 @@ async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_expiry(
             await leader.write(session, 1, Login("ann"))
         with pytest.raises(NotServing):
             await held
+        away.set_patience(True)
         cluster.network.heal(away.node)
         await cluster.settled()
         await away.write(5, 2, Login("ann"))  # behind all that it held
@@ -207,7 +210,6 @@ async def test_a_member_that_is_too_far_behind_gets_a_snapshot(tmp_path: Path) -
     async with running(tmp_path, 3, compact_every_entries=50, keep_entries=5, election_ms=4000) as cluster:
         leader = await cluster.settled()
         absent = next(m for m in cluster.alive if m is not leader)
-        leader.be_patient()
         await leader.write(5, 1, Login("ann"))
         await absent.kill()
         for n in range(2, 200):
@@ -265,7 +267,7 @@ async def test_a_leader_whose_disk_stalls_hands_over_and_comes_back(tmp_path: Pa
             with pytest.raises(NotServing, match=re.escape(str(tmp_path / "h1"))):  # it may count as slow at first
                 await pending
             await until(lambda: leader.replica.problem.endswith("has not returned"), "the member reports the stall")
-            other = cluster.leader
+            other = await until(lambda: cluster.leader, "a member leads")
             assert (await other.write(5, 2, Login("bob"))).outcome in (Outcome.DONE, Outcome.WELCOME_BACK)
             with pytest.raises(NotServing, match=r"has not returned$"):
                 await leader.write(6, 1, Login("cid"))
@@ -282,7 +284,7 @@ async def test_a_member_with_a_nearly_full_disk_gives_leadership_back(tmp_path: 
             await until(lambda: "nearly full" in leader.replica.problem, "the leader reports the reason")
             with pytest.raises(NotServing, match="nearly full"):
                 await leader.write(5, 1, Login("ann"))
-            await cluster.leader.write(5, 1, Login("ann"))
+            await cluster.members[2].write(5, 1, Login("ann"))
             await asyncio.wait_for(leader.replica.read_barrier(), 60)
         await until(lambda: not leader.replica.problem, "there is room again")
         await leader.write(5, 2, Login("bob"))
@@ -326,7 +328,7 @@ async def test_members_of_another_cluster_are_refused(tmp_path: Path, caplog: py
 
 
 async def test_without_a_quorum_a_member_refuses_instead_of_letting_clients_hang(tmp_path: Path) -> None:
-    async with running(tmp_path) as cluster:
+    async with running(tmp_path, is_patient=False) as cluster:
         leader = await cluster.settled()
         for member in [m for m in cluster.alive if m is not leader]:
             await member.kill()

@@ -33,8 +33,6 @@ async def test_a_write_takes_effect_once_if_the_leader_dies_before_the_answer(
         for number, write in enumerate(writes, start=1):
             leader = await cluster.settled()
             others = [m for m in cluster.alive if m is not leader]
-            for member in others:
-                member.be_patient()
             asked = leader if through == "leader" else others[0]
             death = asyncio.ensure_future(dies_at(leader, point, 60.0))
             await asyncio.sleep(0)  # it waits for the write

@@ -17,7 +17,7 @@ from tinysns.storage.schema import connect
 
 
 async def test_commands_of_one_turn_are_proposed_together_and_in_order(tmp_path: Path) -> None:
-    async with running(tmp_path) as cluster:
+    async with running(tmp_path, election_ms=1500) as cluster:
         leader = await cluster.settled()
         await leader.write(5, 1, Login("ann"))
         before = leader.replica.status()
@@ -79,7 +79,7 @@ async def test_a_gap_is_closed_here_when_its_beginning_comes_later(tmp_path: Pat
 
 
 async def test_an_overload_is_refused_definitely_and_leaves_no_trace(tmp_path: Path) -> None:
-    async with running(tmp_path, election_ms=3000) as cluster:  # it serves on for twice as long
+    async with running(tmp_path) as cluster:
         leader = await cluster.settled()
         await leader.write(5, 1, Login("ann"))
         for member in [m for m in cluster.alive if m is not leader]:
@@ -112,7 +112,7 @@ async def test_the_settings_decide_how_many_posts_are_kept(tmp_path: Path) -> No
 
 
 async def test_a_blocked_event_loop_causes_no_false_problem(tmp_path: Path) -> None:
-    async with running(tmp_path, election_ms=200, heartbeat_ms=50) as cluster:
+    async with running(tmp_path, is_patient=False, election_ms=200, heartbeat_ms=50) as cluster:
         leader = await cluster.settled()
         other = next(m for m in cluster.alive if m is not leader)
         leader.native.transfer()
@@ -124,7 +124,7 @@ async def test_a_blocked_event_loop_causes_no_false_problem(tmp_path: Path) -> N
 
 
 async def test_a_peer_that_died_is_lost_until_it_is_back(tmp_path: Path) -> None:
-    async with running(tmp_path) as cluster:
+    async with running(tmp_path, election_ms=1500) as cluster:  # a leader that is late also counts as lost
         leader = await cluster.settled()
         other = next(m for m in cluster.alive if m is not leader)
         assert not other.replica.lost_peers

@@ -5,6 +5,7 @@ import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -25,22 +26,20 @@ class Fetching:
     go_on: asyncio.Event
     heard: list[int] = field(default_factory=list)  # applied indexes that the member's listeners have received
 
-    @property
-    def leader(self) -> Member:
-        assert self.cluster.leader is not None
-        return self.cluster.leader
+    async def leader(self) -> Member:
+        """With short election timeouts, a busy machine can have no leader for a moment."""
+        return await until(lambda: self.cluster.leader, "a member leads")
 
     async def write(self, count: int) -> None:
         for _ in range(count):
             self.written += 1
-            while (answer := await self._try(Post("ann", (f"post {self.written}",)))) is None:
-                await until(lambda: self.cluster.leader is not None, "a member leads")
+            answer = await until(partial(self._try, Post("ann", (f"post {self.written}",))), "a leader takes it")
             assert answer.outcome is Outcome.DONE
 
     async def _try(self, post: Post) -> Answer | None:
         """Return None if no leader lasted long enough. Short election timeouts can cause that on a busy machine."""
         with contextlib.suppress(NotServing):
-            return await self.cluster.leader.write(5, self.written, post) if self.cluster.leader else None
+            return await (await self.leader()).write(5, self.written, post)
         return None
 
     written: int = 1
@@ -74,6 +73,7 @@ async def fetching(folder: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterat
         world = Fetching(cluster, behind, go_on)
         while leader.replica.status().first < 100:
             await world.write(20)
+        cluster.is_patient = False  # this member must refuse clients during its fetch
         await behind.start()
         behind.replica.add_listener(world)
         await asyncio.wait_for(begun.wait(), 60)
@@ -83,8 +83,9 @@ async def fetching(folder: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterat
 
 async def caught_up(world: Fetching) -> None:
     world.go_on.set()
-    await world.cluster.settled()
-    await until(lambda: world.member.replica.applied_index >= world.leader.replica.applied_index, "it caught up")
+    world.member.set_patience(True)
+    leader = await world.cluster.settled()
+    await until(lambda: world.member.replica.applied_index >= leader.replica.applied_index, "it caught up")
     await world.cluster.equal()
 
 
@@ -103,23 +104,25 @@ async def test_a_member_that_is_fetching_refuses_and_serves_again_afterwards(
 
 
 async def another_snapshot(world: Fetching) -> None:
-    first = world.leader.replica.status().first
-    while world.leader.replica.status().first == first:
+    leader = await world.leader()
+    first = leader.replica.status().first
+    while leader.replica.status().first == first:
         await world.write(20)
     for _ in range(3):
-        world.cluster.network.drop(world.leader.node, world.member.node)
+        world.cluster.network.drop((await world.leader()).node, world.member.node)
         await world.cluster.settled()
 
 
 async def another_leader(world: Fetching) -> None:
-    term = world.leader.replica.view.term
-    await world.leader.replica.transfer_leadership(60.0)
+    leader = await world.leader()
+    term = leader.replica.view.term
+    await leader.replica.transfer_leadership(60.0)
     await until(lambda: (now := world.cluster.leader) is not None and now.replica.view.term > term, "another one leads")
     await world.write(5)
 
 
 async def no_leader(world: Fetching) -> None:
-    old = world.leader
+    old = await world.leader()
     await old.kill()
     await until(lambda: not any(old.node in m.replica.connected for m in world.cluster.alive), "all have lost it")
     await asyncio.sleep(0.3)  # the fault: longer than the election timeout

@@ -102,7 +102,6 @@ async def test_a_lower_limit_comes_into_force_while_posts_are_in_flight(tmp_path
         is_done = asyncio.Event()
 
         async def keep_posting(member: Member) -> None:
-            member.be_patient()
             while not is_done.is_set():
                 await post(member, 10)
 

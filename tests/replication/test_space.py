@@ -193,7 +193,6 @@ async def test_tight_disks_keep_no_long_log_for_a_copy(tmp_path: Path, free, mon
 
     async with running(tmp_path, compact_every_entries=10, keep_entries=5, election_ms=4000) as cluster:
         leader = await cluster.settled()
-        leader.be_patient()
         voters = [leader, next(member for member in cluster.alive if member is not leader)]
         (absent,) = (member for member in cluster.alive if member not in voters)
         numbers = itertools.count(1)
