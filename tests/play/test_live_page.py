@@ -6,6 +6,7 @@ To look at the page, run this with --basetemp: each experiment leaves screenshot
 import http.client
 import json
 import os
+import re
 import shutil
 import signal
 from collections.abc import Callable, Iterator
@@ -85,9 +86,9 @@ def see_replay(page: Visitor, old_leader: str, term: int) -> None:
 
 
 def test_after_a_kill_of_the_leader_the_post_arrives_and_the_replay_tells_how(page: Visitor, look: Look) -> None:
+    look("start")  # first: a screenshot can keep the leader waiting, and cause an election
     leader, position = page.wait_until_healthy(), last_post(page)
     term = term_of(page, leader)
-    look("start")
     page.click("#try-kill")
     see_arrival(page, "sent after the kill", position)
     see_replay(page, leader, term)
@@ -165,11 +166,11 @@ def test_a_leader_that_is_cut_off_is_one_of_two_and_only_the_other_commits(page:
     see_replay(page, leader, term)
     page.see(ROWS, f"{leader} notices that it has no quorum, and steps down")
     page.wait_for("replay.failover.steps.some(step => step.what === 'durable')")  # steps become known one by one
-    steps = page.value("replay.failover.steps")
-    kinds = [step["what"] for step in steps]
-    if kinds.index("durable") < kinds.index("stepped_down"):  # on a busy machine, the election can take longer
-        page.see(ROWS, rf"is elected for term \d+; {leader} still calls itself leader of term {term}$")
-        page.see(ROWS, f"commits an entry on a quorum; {leader} cannot$")
+    # The old leader can step down before or after these steps. test_slow_motion.py checks its role in each.
+    as_old_leader = f"step => sentence({{...step, roles: {{...step.roles, {leader}: 'old_leader'}}}}, replay.failover)"
+    sentences = "\n".join(page.value(f"replay.failover.steps.map({as_old_leader})"))
+    assert re.search(rf"is elected for term \d+; {leader} still calls itself leader of term {term}\n", sentences)
+    assert f"commits an entry on a quorum; {leader} cannot\n" in sentences
     page.click(f"{ROWS}:last-child")
     look("cut")
     page.click(f"{card(leader)} .cut")
