@@ -147,7 +147,6 @@ async def test_an_unknown_user_is_refused_and_posts_nothing(master: Member, port
     ("method", "user", "text", "reason", "details"),
     [
         ("Timeline", "bob", "as another user\n", "OTHER_USER", "'bob'"),
-        ("Timeline", "ann", "", "REFUSED", "1 to 65536 bytes of UTF-8, not 0"),
         ("Timeline", "ann", "x" * (MAX_TEXT_BYTES + 1), "REFUSED", "1 to 65536 bytes"),
         ("Timeline", "ann", "ä" * (MAX_TEXT_BYTES // 2 + 1), "REFUSED", "1 to 65536 bytes"),
         (CHAT, "bob", "as another user", "OTHER_USER", "'bob'"),
@@ -161,7 +160,7 @@ async def test_a_bad_post_ends_the_stream_once_those_before_it_are_stored(
     good = [str(n) for n in range(50)]
     async with port.timeline("ann", method) as ann:
         async with port.outage():
-            await ann.say(*good)
+            await ann.say(*good[:25], *([] if method == CHAT else [""]), *good[25:])  # a bare Enter is skipped
             await ann.say(text, user=user)
             await ann.say("after it\n")
             await until(lambda: port.held_bytes >= len("".join(good)))

@@ -106,7 +106,8 @@ async def _read(interface: Interface, user: str, posts: HeldPosts, context: Cont
         may_be_greeting = bool(_user_in_metadata(context))  # otherwise, `serve` has read the first message
         while (raw := await receive(context)) is not None:
             message = interface.parse_message(raw)
-            is_post = not may_be_greeting or _is_typed(message.msg)
+            is_empty = not message.msg + interface.line_end  # some clients send that for a bare Enter
+            is_post = not is_empty and (not may_be_greeting or _is_typed(message.msg))
             adding = posts.add(_text_of_post(interface, user, message)) if is_post else None
             del raw, message  # otherwise, each waiting or idle stream keeps two more copies of its last post
             if adding is not None:
