@@ -10,6 +10,7 @@ with BlockingClient("localhost:3010") as client:
 import asyncio
 import functools
 import os
+import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 from pathlib import Path
@@ -30,12 +31,13 @@ from tinysns.runtime.tasks import start_task
 
 T = TypeVar("T")
 
-_NOTICE_THREAD = "tinysns notices"
+_CLIENT_THREAD, _NOTICE_THREAD = "tinysns clients", "tinysns notices"
 _loops: dict[tuple[int, str], asyncio.AbstractEventLoop] = {}
-_creating = threading.Lock()
+_creating = threading.RLock()  # the garbage collector can close a client while this thread creates a loop
+_closing = set[asyncio.Task[None]]()  # no caller waits for these, and their loop keeps only weak references
 
 
-def _loop_of(pid: int, thread_name: str = "tinysns clients") -> asyncio.AbstractEventLoop:
+def _loop_of(pid: int, thread_name: str = _CLIENT_THREAD) -> asyncio.AbstractEventLoop:
     """Return the event loop of the thread with this name, which all clients of this process share.
 
     It is never stopped, because gRPC still uses it after all channels are closed, and otherwise logs errors.
@@ -44,9 +46,25 @@ def _loop_of(pid: int, thread_name: str = "tinysns clients") -> asyncio.Abstract
         return loop
     with _creating:  # the first requests of a web server come at once
         if (pid, thread_name) not in _loops:
-            loop = _loops[pid, thread_name] = asyncio.new_event_loop()
+            loop = asyncio.new_event_loop()
             threading.Thread(target=loop.run_forever, name=thread_name, daemon=True).start()
+            _loops.setdefault((pid, thread_name), loop)
         return _loops[pid, thread_name]
+
+
+def _why_no_wait() -> str:
+    """Return why the clients' thread could never answer this one; empty if it can."""
+    if sys.is_finalizing():
+        return "Python is shutting down, and has stopped the thread of BlockingClient; make this call before the end"
+    if threading.current_thread().name == _CLIENT_THREAD:
+        return "a BlockingClient cannot wait on its own thread; make no call from __del__ or from a handler of its logs"
+    return ""
+
+
+def _start_closing(client: Client) -> None:
+    task = start_task("close a client", client.close())
+    _closing.add(task)
+    task.add_done_callback(_closing.discard)
 
 
 def _session(client: "BlockingClient") -> Session:
@@ -90,11 +108,14 @@ class BlockingClient:
         return self
 
     def close(self) -> None:
-        """End all timelines and connections, for good. You can repeat the call."""
+        """End all timelines and connections, for good. You can repeat the call, and make it in `__del__`."""
         if self._pid not in (0, os.getpid()):
             return  # after a fork: the parent process closes the client
         self._entered = None
-        self._run(self._client.close())
+        if not _why_no_wait():
+            self._run(self._client.close())
+        elif not sys.is_finalizing():  # otherwise, the end of the process closes the connections
+            _loop_of(os.getpid()).call_soon_threadsafe(_start_closing, self._client)
 
     def __enter__(self) -> Self:
         return self.connect()
@@ -193,7 +214,13 @@ class BlockingClient:
         return self._run(work)
 
     def _run(self, work: Coroutine[Any, Any, T]) -> T:
-        """Run `work` on the shared event loop and return its result. Ctrl-C cancels `work`, and waits for its end."""
+        """Run `work` on the shared event loop and return its result. Ctrl-C cancels `work`, and waits for its end.
+
+        Raise RuntimeError if that loop cannot run while this thread waits.
+        """
+        if why := _why_no_wait():
+            work.close()
+            raise RuntimeError(why)
         loop = _loop_of(os.getpid())
         tasks, ended = list[asyncio.Task[T]](), threading.Event()
 
