@@ -19,6 +19,8 @@ from tinysns.client._routes import routes
 from tinysns.client._routes.routes import Routes
 from tinysns.client.blocking import BlockingClient
 
+pytestmark = pytest.mark.real_grpc
+
 
 @pytest.fixture(name="cluster")
 def _cluster() -> Iterator[Cluster]:
@@ -92,14 +94,32 @@ def test_a_timeline_that_outlives_its_client_ends_without_warnings(cluster: Clus
         client.login("ada")
 
 
-def test_collecting_a_timeline_does_not_block_the_event_loop(cluster: Cluster) -> None:
-    """The garbage collector can run on the thread that serves all clients of the process."""
-    with BlockingClient(cluster.router_addresses) as client:
-        posts = [_begun(client)]
-        posts.append(posts)  # type: ignore[arg-type]  # in a cycle with itself: only the collector finds it
-        del posts
-        blocking._loop_of(os.getpid()).call_soon_threadsafe(gc.collect)
-        assert client.list("ada").followers == ("ada", "bob")
+def test_the_garbage_collector_does_not_block_the_thread_of_all_clients(cluster: Cluster) -> None:
+    errors: list[str] = []
+
+    class Bot:
+        def __init__(self) -> None:
+            self.client, self.itself = BlockingClient(cluster.router_addresses).connect(), self
+            self.posts = _begun(self.client)
+
+        def __del__(self) -> None:
+            try:
+                self.client.post("ada", "bye")
+            except RuntimeError as e:
+                errors.append(str(e))
+            self.client.close()
+
+    def collect(bots: list[Bot]) -> None:
+        bots.clear()  # it refers to itself, so only the collector frees it
+        gc.collect()
+
+    with BlockingClient(cluster.router_addresses) as other:
+        bots = [Bot()]
+        inner = bots[0].client._client
+        blocking._loop_of(os.getpid()).call_soon_threadsafe(collect, bots)
+        assert other.list("ada").followers == ("ada", "bob")
+        other._run(until(lambda: not inner.connected))
+    assert ["cannot wait on its own thread" in error for error in errors] == [True]
 
 
 _MANY = """

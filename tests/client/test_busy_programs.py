@@ -2,14 +2,14 @@
 
 import asyncio
 import math
-import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 from unittest.mock import Mock
 
 import pytest
 
 from tests.client.double import Cluster, Context, Master
+from tests.client.virtual_time import takes
 from tinysns.client import Client, Limits
 from tinysns.client._links.watchdog import Watchdog
 from tinysns.client._links.write_stream import WriteStream
@@ -24,10 +24,10 @@ each_load = pytest.mark.parametrize("turn_seconds", [0.033, 0.1, 1.0, 60.0])
 
 
 @asynccontextmanager
-async def in_each_turn(compute: Callable[[], None]) -> AsyncIterator[None]:
+async def computing(turn_seconds: float) -> AsyncIterator[None]:
     async def run() -> None:
         while True:
-            compute()
+            asyncio.get_running_loop().pause(turn_seconds)
             await asyncio.sleep(0)
 
     task = asyncio.create_task(run())
@@ -43,17 +43,11 @@ async def turns(count: int) -> None:
 
 
 @pytest.fixture
-async def tasks(turn_seconds: float, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Tasks]:
-    """The tasks of a busy program. Only its turns advance the clock, so the load of the machine changes nothing."""
-    loop, crashes = asyncio.get_running_loop(), list[BaseException]()
-    now, tasks = loop.time(), Tasks(crashes.append)
-
-    def compute() -> None:
-        nonlocal now
-        now += turn_seconds
-
-    monkeypatch.setattr(loop, "time", lambda: now)
-    async with in_each_turn(compute):
+async def tasks(turn_seconds: float) -> AsyncIterator[Tasks]:
+    """The tasks of a busy program."""
+    crashes = list[BaseException]()
+    tasks = Tasks(crashes.append)
+    async with computing(turn_seconds):
         yield tasks
         await tasks.stop()
     assert not crashes
@@ -105,28 +99,25 @@ async def test_a_write_of_a_busy_program_is_late_only_if_the_master_is_silent(ta
     assert (link.on_writes_late.called, writer.on_answer.called) == (is_silent, not is_silent)
 
 
-@pytest.mark.seconds
 async def test_the_timeline_of_a_busy_program_leaves_a_master_that_hangs(cluster: Cluster, client: Client) -> None:
     cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
-    async with client.timeline("bob") as timeline, in_each_turn(lambda: time.sleep(0.033)):
+    async with client.timeline("bob") as timeline, computing(0.033):
         cluster.leader.hang()
         cluster.write(Post("ada", ("after",)))
-        assert await timeline.get(60)
+        with takes(0, 3):
+            assert await timeline.get()
 
 
 async def test_a_program_that_is_paused_during_a_write_sends_it_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    loop, serve = asyncio.get_running_loop(), Master.Writes
-    clock, paused_seconds = loop.time, 0
+    serve = Master.Writes
 
     async def pause_and_serve(master: Master, requests: object, context: Context) -> None:
-        nonlocal paused_seconds
-        paused_seconds = 3600
+        asyncio.get_running_loop().pause(3600)
         await turns(ANSWER_TURNS)
         await serve(master, requests, context)
 
-    monkeypatch.setattr(loop, "time", lambda: clock() + paused_seconds)
     monkeypatch.setattr(Master, "Writes", pause_and_serve)
-    limits = Limits(deadline_seconds=math.inf, try_seconds=120.0, connect_seconds=60.0)
+    limits = Limits(deadline_seconds=math.inf)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits) as client:
         await cluster.met_by(client)
         await client.session().login("ada")

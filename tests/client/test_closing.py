@@ -15,6 +15,8 @@ from tests.waiting import until
 from tinysns.client import BlockingClient, Client, Definite, Limits, Login, SnsError, Unreachable
 from tinysns.domain.writes import Follow
 
+pytestmark = pytest.mark.real_grpc
+
 Left = Callable[[], list[str]]
 # Each of them keeps gRPC's threads alive. The double's servers use neither.
 _KINDS = "AioChannel", "_AioCall"

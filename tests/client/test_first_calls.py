@@ -12,6 +12,7 @@ import pytest
 
 import tinysns.client
 from tests.client.double import NOWHERE, Cluster
+from tests.client.virtual_time import takes
 from tinysns.client import (
     BadAddress,
     BlockingClient,
@@ -19,7 +20,6 @@ from tinysns.client import (
     Client,
     Definite,
     Follow,
-    Limits,
     Login,
     NotConfigured,
     Outcome,
@@ -45,6 +45,7 @@ def names(monkeypatch: pytest.MonkeyPatch) -> dict[str, list[str]]:
     return known
 
 
+@pytest.mark.real_grpc
 async def test_a_host_name_is_looked_up_once_and_may_have_addresses_without_a_router(
     cluster: Cluster, names: dict[str, list[str]]
 ) -> None:
@@ -59,6 +60,7 @@ async def test_a_host_name_is_looked_up_once_and_may_have_addresses_without_a_ro
     assert cluster.posted == ["hello"]
 
 
+@pytest.mark.real_grpc
 async def test_an_unknown_host_name_is_named(names: dict[str, list[str]]) -> None:
     with pytest.raises(Unreachable, match=r"gone\.test:3010: Name or service not known"):
         await Client("gone.test:3010").connect()
@@ -82,8 +84,8 @@ async def test_without_an_address_the_client_finds_the_cluster_as_sns_does(
     async with Client() as client:
         assert (await client.user("ada").login()).outcome is Outcome.DONE
     monkeypatch.setenv("SNS_ROUTERS", NOWHERE)
-    with pytest.raises(Unreachable, match=NOWHERE):
-        await Client(limits=Limits(connect_seconds=0.01)).connect()
+    with pytest.raises(Unreachable, match=NOWHERE), takes(3):
+        await Client().connect()
 
 
 async def test_connect_and_close_can_be_repeated_but_a_closed_client_stays_closed(cluster: Cluster) -> None:
@@ -105,6 +107,7 @@ async def test_a_failed_connect_can_be_repeated(cluster: Cluster) -> None:
         await client.user("ada").login()
 
 
+@pytest.mark.real_grpc
 async def test_a_user_reads_the_newest_posts_and_then_new_ones(cluster: Cluster) -> None:
     def script() -> list[str]:
         client = BlockingClient(cluster.router_addresses[0]).connect()
@@ -130,9 +133,8 @@ async def test_a_user_reads_the_newest_posts_and_then_new_ones(cluster: Cluster)
 async def test_in_a_burst_of_users_a_master_that_runs_gets_more_time(cluster: Cluster, client: Client) -> None:
     """Each retry would only add to the writes that wait."""
     cluster.leader.takes_writes.clear()
-    began = asyncio.get_running_loop().time()
-    await asyncio.gather(*(client.user(f"user{n}").login() for n in range(50)))
-    assert asyncio.get_running_loop().time() - began >= 0.9 * crowd_seconds(50) > 4 * Limits().try_seconds
+    with takes(crowd_seconds(50)):
+        await asyncio.gather(*(client.user(f"user{n}").login() for n in range(50)))
 
 
 def test_a_token_that_cannot_be_sent_is_refused_before_any_call() -> None:
@@ -182,6 +184,7 @@ main()
     [_FORGETS_IN_ASYNCIO, _FORGETS_IN_A_SCRIPT, _KEEPS_ONLY_A_TIMELINE],
     ids=["asyncio", "blocking", "timeline"],
 )
+@pytest.mark.real_grpc
 async def test_a_program_that_does_not_close_its_client_ends_without_warnings(cluster: Cluster, program: str) -> None:
     cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
     command, pipe = (sys.executable, "-c", program, *cluster.router_addresses), asyncio.subprocess.PIPE

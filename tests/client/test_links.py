@@ -5,8 +5,8 @@ from contextlib import AsyncExitStack, aclosing, suppress
 
 import pytest
 
-from tests.client.conftest import PATIENT, patient
 from tests.client.double import Cluster
+from tests.client.virtual_time import takes
 from tests.waiting import until
 from tinysns.client import Client, Limits, Session
 from tinysns.client._links import timing
@@ -70,7 +70,6 @@ def test_only_a_crowd_delays_work_that_can_wait() -> None:
     assert 5 <= turn_in_crowd(pace.crowd_seconds(1_000)) <= 20
 
 
-@patient
 async def test_a_client_connects_to_the_leader_and_the_next_in_line(cluster: Cluster, client: Client) -> None:
     first, second, third = (master.address for master in cluster.masters)
     assert client.connected == (first, second)
@@ -81,12 +80,11 @@ async def test_a_client_connects_to_the_leader_and_the_next_in_line(cluster: Clu
 async def test_the_links_of_a_crowd_go_to_all_pairs_of_masters(cluster: Cluster) -> None:
     cluster.clients, cluster.spread = 1_000, cluster.masters
     async with AsyncExitStack() as stack:
-        clients = [await stack.enter_async_context(Client(cluster.router_addresses, limits=PATIENT)) for _ in range(50)]
+        clients = [await stack.enter_async_context(Client(cluster.router_addresses)) for _ in range(50)]
         await until(lambda: all(len(client.connected) == 2 for client in clients))
         assert len({client.connected for client in clients}) == 3
 
 
-@patient
 async def test_a_call_that_both_links_refuse_finds_a_third_master(cluster: Cluster, session: Session) -> None:
     for master in cluster.masters[:2]:
         master.refusing = "no contact with a leader"
@@ -94,48 +92,42 @@ async def test_a_call_that_both_links_refuse_finds_a_third_master(cluster: Clust
     assert session.master == cluster.masters[2].address
 
 
-async def test_a_crowd_without_any_link_does_not_wait_for_its_turn(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(pace, "FAILOVER_SECONDS", 3600.0)
+async def test_a_crowd_without_any_link_does_not_wait_for_its_turn(cluster: Cluster) -> None:
     cluster.clients = 1_000
-    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Client(cluster.router_addresses) as client:
         await cluster.met_by(client)
         await asyncio.gather(*(master.kill() for master in cluster.masters if master.address in client.connected))
-        await client.session().login("ada")
+        with takes(0):
+            await client.session().login("ada")
 
 
+@pytest.mark.parametrize("is_needed", [False, True])
 async def test_no_link_opens_during_a_failover_unless_work_needs_it(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, client: Client, is_needed: bool
 ) -> None:
-    async with Client(cluster.router_addresses, limits=PATIENT) as client:
-        await cluster.met_by(client)
-        monkeypatch.setattr(pace, "FAILOVER_SECONDS", 3600.0)
-        first, spare = (master for master in cluster.masters if master.address in client.connected)
-        await first.kill()
-        await first.start()
-        await asyncio.sleep(4 * timing.DIAL_PAUSES_SECONDS[0])  # time for a link that must not open
-        assert client.connected == (spare.address,)
+    first, spare, _ = cluster.masters
+    await first.kill()
+    await first.start()
+    await until(lambda: client.connected == (spare.address,))
+    if is_needed:
         await spare.kill()
-        await client.session().login("ada")
+        with takes(0):
+            await client.session().login("ada")
+    else:
+        with takes(pace.FAILOVER_SECONDS):
+            await until(lambda: len(client.connected) == 2)
 
 
-async def test_a_third_link_is_closed_when_it_is_idle(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(timing, "IDLE_LINK_SECONDS", 3600.0)  # or the second link can close while the third is in use
+async def test_a_third_link_is_closed_when_it_is_idle(cluster: Cluster, client: Client) -> None:
     cluster.write(Login("ada"))
-    async with Client(cluster.router_addresses, limits=PATIENT) as client:
-        await cluster.met_by(client)
-        usual = client.connected
-        assert await client.history("ada", only=[cluster.masters[2].address]) == []
-        assert cluster.masters[2].timelines == 1
-        assert client.connected == (*usual, cluster.masters[2].address)
-        monkeypatch.setattr(timing, "IDLE_LINK_SECONDS", 0.2)
-        cluster.term += 1  # a new route makes the client read the duration again
-        cluster.tell_routers()
+    usual = client.connected
+    assert await client.history("ada", only=[cluster.masters[2].address]) == []
+    assert cluster.masters[2].timelines == 1
+    assert client.connected == (*usual, cluster.masters[2].address)
+    with takes(timing.IDLE_LINK_SECONDS, 2 * timing.IDLE_LINK_SECONDS):  # the client looks once in that time
         await until(lambda: client.connected == usual)
 
 
-@patient
 async def test_all_timelines_of_a_client_share_one_stream_and_its_heartbeats(cluster: Cluster, client: Client) -> None:
     cluster.write(Login("ada"))
     async with AsyncExitStack() as stack:
@@ -158,18 +150,14 @@ async def test_an_idle_timeline_leaves_a_master_that_hangs(cluster: Cluster, cli
         assert (await anext(posts)).text == "before"
         cluster.leader.hang()
         cluster.write(Post("ada", ("after",)))
-        assert (await anext(posts)).text == "after"
+        with takes(2 * pace.MASTER_HEARTBEAT_SECONDS + Limits().try_seconds):
+            assert (await anext(posts)).text == "after"
 
 
-async def test_a_client_that_was_stopped_does_not_blame_its_master(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    loop = asyncio.get_running_loop()
-    clock, stopped_seconds = loop.time, 0.0
-    monkeypatch.setattr(loop, "time", lambda: clock() + stopped_seconds)
+async def test_a_client_that_was_stopped_does_not_blame_its_master(cluster: Cluster) -> None:
     cluster.write(Login("ada"))
     async with (
-        Client(cluster.router_addresses, limits=PATIENT) as client,
+        Client(cluster.router_addresses) as client,
         aclosing(client.timeline_batches("ada", heartbeat_ms=20)) as batches,
     ):
         await anext(batches)
@@ -177,7 +165,7 @@ async def test_a_client_that_was_stopped_does_not_blame_its_master(
         link.check_health()
         for _ in range(3):  # until the question is on its way
             await asyncio.sleep(0)
-        stopped_seconds = 5 * PATIENT.try_seconds
+        asyncio.get_running_loop().pause(60)
         await link._watchdog.health_checked()
         assert link.ready
         assert not link.problem
@@ -199,7 +187,7 @@ async def test_a_lost_link_is_no_cancellation_for_a_task_that_has_handled_one(cl
 @pytest.mark.parametrize("turns", range(3))
 async def test_a_client_works_after_a_cancelled_connect(cluster: Cluster, turns: int) -> None:
     async with AsyncExitStack() as stack:
-        client = Client(cluster.router_addresses, limits=PATIENT)
+        client = Client(cluster.router_addresses)
         stack.push_async_callback(client.close)
         connecting = asyncio.create_task(client.connect())
         while not client._pool.links:  # noqa: ASYNC110  # `until` would miss this turn of the loop

@@ -5,8 +5,8 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from tests.client.conftest import PATIENT
 from tests.client.double import NOWHERE, Cluster
+from tests.client.virtual_time import takes
 from tests.router.support import Router, free_address, report, running
 from tests.waiting import until
 from tinysns.client import Client
@@ -19,7 +19,6 @@ from tinysns.wire.v1.router_pb2 import RouteRequest
 async def routers(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[list[Router]]:
     """The routers of h1, h2 and h3, in a crowd. They also name one that no client can reach. h1 leads."""
     monkeypatch.setattr(Routing, "clients", pace.FEW_CLIENTS + 1)
-    monkeypatch.setattr(pace, "ROUTER_HEARTBEAT_SECONDS", 3600.0)
     masters = [master.address for master in cluster.masters]
     addresses = [free_address() for _ in masters]
     async with AsyncExitStack() as stack:
@@ -44,12 +43,13 @@ def lose(router: Router, lost_rank: int, leader: int, term: int) -> None:
 
 async def test_a_client_changes_to_the_router_that_reports_the_loss(cluster: Cluster, routers: list[Router]) -> None:
     first, *others = routers
-    async with Client(first.address, limits=PATIENT) as client:
+    async with Client(first.address) as client:
         await client.session().login("ada")
         await until(lambda: watched(others))
         (second,) = watched(others)
         lose(second, 1, leader=2, term=2)
-        await until(lambda: client.route.dead == (cluster.masters[0].address,))
+        with takes(0, pace.FAILOVER_SECONDS):
+            await until(lambda: client.route.dead == (cluster.masters[0].address,))
         await until(lambda: not watched([first]))
         report(second.routing, 3, leader=3, term=3)
         await until(lambda: client.route.term == 3)
@@ -58,7 +58,7 @@ async def test_a_client_changes_to_the_router_that_reports_the_loss(cluster: Clu
 
 async def test_a_lookout_whose_host_is_lost_is_replaced(routers: list[Router]) -> None:
     first, *others = routers
-    async with Client(first.address, limits=PATIENT) as client:
+    async with Client(first.address) as client:
         await client.session().login("ada")
         await until(lambda: watched(others))
         (second,) = watched(others)
@@ -70,7 +70,7 @@ async def test_a_lookout_whose_host_is_lost_is_replaced(routers: list[Router]) -
 async def test_a_few_clients_need_a_lookout_only_while_their_routers_host_leads(
     routers: list[Router], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with Client(routers[0].address, limits=PATIENT) as client:
+    async with Client(routers[0].address) as client:
         await client.session().login("ada")
         await until(lambda: len(watched(routers)) == 2)
         monkeypatch.setattr(Routing, "clients", pace.FEW_CLIENTS)

@@ -6,15 +6,15 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from tests.client.conftest import PATIENT, patient
 from tests.client.double import Cluster, Context, Master
+from tests.client.virtual_time import takes
 from tests.waiting import until
-from tinysns.client import Client, Indefinite, Session
-from tinysns.client._links import link as link_module
+from tinysns.client import Client, Indefinite, Limits, Session, Unreachable
 from tinysns.client._links import timing
 from tinysns.client._links.link import State
-from tinysns.client._links.retry import Backoff, Work
+from tinysns.client._links.retry import Work
 from tinysns.client._writes.sender import Sender
+from tinysns.domain import pace
 from tinysns.domain.writes import Follow, Login, Post
 from tinysns.wire.v1.sns_pb2 import UserPage, UsersRequest
 
@@ -38,12 +38,21 @@ async def some_health_checks(cluster: Cluster) -> None:
 async def fail_after_sending(cluster: Cluster, client: Client, sessions: list[Session]) -> None:
     """Start an outage, and let a post of each session fail in it."""
     refuse(cluster)
-    answers = [session.submit(Post("ada", ("failed",))) for session in sessions]
+    with takes(Limits().deadline_seconds):
+        answers = [session.submit(Post("ada", ("failed",))) for session in sessions]
+        errors = await asyncio.gather(*answers, return_exceptions=True)
+    assert {type(error) for error in errors} == {Indefinite}
     await all_links_fail(client)
-    for session, answer in zip(sessions, answers, strict=True):
-        session._expire(*session._outbox._on_the_way.values())
-        assert isinstance(answer.exception(), Indefinite)
     await some_health_checks(cluster)
+
+
+async def until_long_pause(cluster: Cluster) -> None:
+    """Make the client one of a crowd. Return when its pauses between health checks have grown to seconds."""
+    cluster.clients = 1_500
+    cluster.tell_routers()
+    await asyncio.sleep(pace.MAX_CROWD_SECONDS)
+    before = cluster.leader.health_checks
+    await until(lambda: cluster.leader.health_checks > before)
 
 
 def count_senders(client: Client) -> int:
@@ -51,7 +60,6 @@ def count_senders(client: Client) -> int:
     return sum(type(found) is Sender and found._picker is client._picker for found in gc.get_objects())
 
 
-@patient
 async def test_failed_writes_cause_no_work_until_a_master_serves(cluster: Cluster, client: Client) -> None:
     await client.session().login("ada")
     await fail_after_sending(cluster, client, [client.session() for _ in range(MANY)])
@@ -66,7 +74,6 @@ async def test_failed_writes_cause_no_work_until_a_master_serves(cluster: Cluste
     assert cluster.posted == ["failed"] * MANY
 
 
-@patient
 async def test_a_failed_write_goes_out_when_its_masters_are_back(cluster: Cluster, client: Client) -> None:
     session = client.session()
     await session.login("ada")
@@ -78,7 +85,6 @@ async def test_a_failed_write_goes_out_when_its_masters_are_back(cluster: Cluste
     await until(lambda: cluster.posted == ["failed"])
 
 
-@patient
 async def test_a_closed_session_sends_nothing_again_and_passes_its_turn_on(cluster: Cluster, client: Client) -> None:
     await client.session().login("ada")
     sessions = [client.session() for _ in range(3)]
@@ -91,7 +97,6 @@ async def test_a_closed_session_sends_nothing_again_and_passes_its_turn_on(clust
     assert cluster.posted == ["failed", "next"]
 
 
-@patient
 async def test_a_closed_client_keeps_no_failed_write(cluster: Cluster, client: Client) -> None:
     await fail_after_sending(cluster, client, [client.session() for _ in range(3)])
     await until(lambda: gc.collect() >= 0 and not len(client._sessions))
@@ -99,7 +104,6 @@ async def test_a_closed_client_keeps_no_failed_write(cluster: Cluster, client: C
     await until(lambda: not count_senders(client))
 
 
-@patient
 @pytest.mark.parametrize("window", [1, 2])
 async def test_a_failed_write_goes_out_before_the_next_one(cluster: Cluster, client: Client, window: int) -> None:
     session = client.session(window)
@@ -111,23 +115,20 @@ async def test_a_failed_write_goes_out_before_the_next_one(cluster: Cluster, cli
     assert cluster.posted == ["failed", "next"]
 
 
-@patient
 @pytest.mark.parametrize("writing", [0, 1], ids=["it has its turn", "it is in line"])
 async def test_a_new_write_does_not_wait_behind_failed_ones_for_the_long_pause_of_a_crowd(
-    cluster: Cluster, client: Client, monkeypatch: pytest.MonkeyPatch, writing: int
+    cluster: Cluster, client: Client, writing: int
 ) -> None:
     await client.session().login("ada")
     sessions = [client.session(), client.session()]
     await fail_after_sending(cluster, client, sessions)
-    pauses = list[Backoff]()
-    monkeypatch.setattr(Backoff, "failed", lambda backoff, _=0.0: pauses.append(backoff) or 3600.0)
-    await until(lambda: len(pauses) >= len(cluster.masters))
+    await until_long_pause(cluster)
     refuse(cluster, "")
-    await sessions[writing].post("ada", "next")
+    with takes(0):
+        await sessions[writing].post("ada", "next")
     await until(lambda: sorted(cluster.posted) == ["failed", "failed", "next"])
 
 
-@patient
 async def test_only_health_checks_reach_masters_that_refuse(cluster: Cluster, client: Client, session: Session) -> None:
     refuse(cluster)
     calls = [asyncio.ensure_future(client.list("ada"))]
@@ -141,20 +142,16 @@ async def test_only_health_checks_reach_masters_that_refuse(cluster: Cluster, cl
     await asyncio.gather(*calls)
 
 
-@patient
 async def test_a_new_call_does_not_wait_for_the_long_pause_of_a_crowd(
-    cluster: Cluster, client: Client, session: Session, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, client: Client, session: Session
 ) -> None:
-    monkeypatch.setattr(timing, "CALL_PAUSES_SECONDS", (3600.0, 3600.0))
     refuse(cluster)
-    first = asyncio.ensure_future(client.list("ada"))
-    await until(lambda: len(client.connected) == 3 and all(link.problem for link in client._pool.connected()))
-    cluster.elect()
-    await all_links_fail(client)
-    first.cancel()
-    await asyncio.wait((first,))
+    with pytest.raises(Unreachable):
+        await client.list("ada")
+    await until_long_pause(cluster)
     refuse(cluster, "")
-    await client.list("ada")
+    with takes(0):
+        await client.list("ada")
 
 
 @pytest.mark.parametrize("sign", ["a late write", "a late read", "a late opening", "a new leader"])
@@ -189,10 +186,7 @@ async def test_a_timeline_leaves_a_deposed_leader_whose_earlier_answer_to_a_heal
         return answer
 
     monkeypatch.setattr(Master, "GetUsers", delay_answer)
-    monkeypatch.setattr(
-        link_module, "MASTER_HEARTBEAT_SECONDS", 3600.0
-    )  # a late heartbeat would cause another health check
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         await cluster.met_by(client)
         cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
         async with client.timeline("bob") as timeline:
@@ -207,34 +201,27 @@ async def test_a_timeline_leaves_a_deposed_leader_whose_earlier_answer_to_a_heal
             assert (await timeline.get(60)).text == "during the cut"
 
 
-async def test_nothing_moves_while_no_master_answers(
-    cluster: Cluster, client: Client, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(timing, "SILENT_LINK_SECONDS", 0.0)  # a long list may be on its way, so its link stays
-    monkeypatch.setattr(timing, "PACKET_SECONDS", (0.0, 1.0))
-    monkeypatch.setattr(client._pool.timeout, "transfer_seconds", lambda _: 0.0)  # also on a busy machine
+async def test_nothing_moves_while_no_master_answers(cluster: Cluster, client: Client) -> None:
     cluster.write(Login("ada"))
     for master in cluster.masters:
         master.has_quorum.clear()
     reading = asyncio.ensure_future(client.list("ada"))
     spare = client._pool.connected()[1]
-    await until(lambda: not spare.ready)
+    await until(lambda: not spare.ready)  # a long list may be on its way on the other link, so that one stays
     assert [master.lists for master in cluster.masters] == [1, 0, 0]
     cluster.leader.has_quorum.set()
     await reading
 
 
-async def test_a_connection_that_stays_silent_is_replaced(
-    cluster: Cluster, client: Client, session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(timing, "SILENT_LINK_SECONDS", 0.0)
-    link = client._pool.connected()[0]
+async def test_a_connection_that_stays_silent_is_replaced(cluster: Cluster, client: Client, session: Session) -> None:
+    link, timeout_seconds = client._pool.connected()[0], Limits().try_seconds
     cluster.leader.hang()
     link.check_health()
-    await until(lambda: not link.ready and cluster.leader.address in client.connected)
+    with takes(timeout_seconds + timing.SILENT_LINK_SECONDS, 2 * timeout_seconds + timing.SILENT_LINK_SECONDS):
+        await until(lambda: not link.ready)
+    await until(lambda: cluster.leader.address in client.connected)
 
 
-@patient
 async def test_a_master_that_is_full_of_timelines_keeps_its_other_work(
     cluster: Cluster, client: Client, session: Session
 ) -> None:
@@ -245,7 +232,6 @@ async def test_a_master_that_is_full_of_timelines_keeps_its_other_work(
         assert (session.master, cluster.leader.shared_timelines) == (cluster.leader.address, 1)
 
 
-@patient
 async def test_calls_that_have_waited_go_on_in_the_same_turn_of_the_loop(
     cluster: Cluster, client: Client, session: Session
 ) -> None:

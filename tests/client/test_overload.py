@@ -2,27 +2,20 @@
 
 import asyncio
 import math
-from dataclasses import replace
 
 import pytest
 
-from tests.client.conftest import PATIENT, SOON_SECONDS
 from tests.client.double import NOWHERE, Cluster
-from tests.waiting import fast_forward, until
+from tests.client.virtual_time import ROUND_TRIPS_SECONDS, takes
+from tests.waiting import until
 from tinysns.client import Client, Definite, Limits, Reason, Session, Unreachable
+from tinysns.client._links import timing
 from tinysns.client._links.places import MAX_READS
-from tinysns.client._links.timeout import Timeout
 
 pytestmark = pytest.mark.usefixtures("session")
 
 WITH_DEADLINE = {"list": lambda client: client.list("ada"), "history": lambda client: client.history("ada")}
 READS = WITH_DEADLINE | {"opening": lambda client: client.timeline("ada").open()}
-
-
-@pytest.fixture
-def limits(monkeypatch: pytest.MonkeyPatch) -> Limits:
-    monkeypatch.setattr(Timeout, "calls_on_line", 0)  # on a busy machine, loopback looks like a long line
-    return PATIENT
 
 
 def received(cluster: Cluster) -> int:
@@ -52,13 +45,13 @@ async def test_a_refused_read_had_its_deadline_and_fails_without_a_retry(
         await READS[kind](client)
     assert (refused.value.definite, refused.value.reason) == (True, Reason.UNAVAILABLE)
     (seconds,) = cluster.read_deadlines
-    assert 0 < seconds <= PATIENT.deadline_seconds + 2  # gRPC rounds up
+    assert seconds == pytest.approx(Limits().deadline_seconds + timing.DEADLINE_SLACK_SECONDS, abs=ROUND_TRIPS_SECONDS)
 
 
 @pytest.mark.parametrize("kind", READS)
 async def test_a_client_without_a_time_limit_repeats_a_refused_read(cluster: Cluster, kind: str) -> None:
     cluster.reads_to_refuse = 1
-    async with Client(cluster.router_addresses, limits=replace(PATIENT, deadline_seconds=math.inf)) as client:
+    async with Client(cluster.router_addresses, limits=Limits(deadline_seconds=math.inf)) as client:
         await READS[kind](client)
     assert cluster.read_deadlines == [None, None]
 
@@ -99,8 +92,8 @@ async def test_closing_a_timeline_ends_its_wait_for_a_place(cluster: Cluster, cl
     *others, last = [asyncio.create_task(timeline.open()) for timeline in timelines]
     await until(lambda: received(cluster) == MAX_READS)
     timelines[-1].close()
-    with pytest.raises(Definite, match="closed"):
-        await asyncio.wait_for(last, SOON_SECONDS)
+    with pytest.raises(Definite, match="closed"), takes(0):
+        await last
     cluster.takes_reads.set()
     await asyncio.gather(*others)
 
@@ -113,8 +106,7 @@ async def test_only_an_overload_is_called_so(cluster: Cluster, client: Client, d
         await cluster.kill_masters()
         await until(lambda: not client.connected)
     reads = asyncio.gather(*(client.history("ada", only=only) for _ in range(2 * MAX_READS)), return_exceptions=True)
-    await asyncio.sleep(0)
-    await until(lambda: is_outage or received(cluster) == MAX_READS)
-    await fast_forward(reads.done, PATIENT.deadline_seconds + 10)
+    with takes(Limits().deadline_seconds):
+        await reads
     assert all(isinstance(error, Unreachable) for error in reads.result())
     assert any("overloaded" in str(error) for error in reads.result()) != is_outage

@@ -14,6 +14,8 @@ from tinysns.client._links.timeline_stream import TimelineStream
 from tinysns.domain.writes import Follow, Login, Post
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineNews
 
+pytestmark = pytest.mark.real_grpc
+
 Poll = Callable[[], Awaitable[TimelinePost | None]]
 
 

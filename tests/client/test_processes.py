@@ -10,7 +10,7 @@ import pytest
 
 from tests.client.double import Service
 
-pytestmark = pytest.mark.seconds
+pytestmark = [pytest.mark.real_grpc, pytest.mark.seconds]
 
 # On a busy machine, a call can wait for 5 s. Errors are still logged.
 _NO_WARNING_OF_WAITS = 'import logging; logging.getLogger("tinysns.client").setLevel(logging.ERROR)\n'
@@ -216,6 +216,22 @@ async def main():
 asyncio.run(main())
 print("ended")
 """
+_CLOSES_AT_THE_END = """
+import sys
+from tinysns.client import BlockingClient, Limits
+def posts():
+    with BlockingClient(sys.argv[1:], limits=Limits(deadline_seconds=60, connect_seconds=60)) as client:
+        client.login("ada")
+        try:
+            yield
+        finally:
+            try:
+                client.post("ada", "bye")
+            except RuntimeError as e:
+                print(e)
+feed = posts()
+next(feed)
+"""
 
 
 @pytest.fixture
@@ -288,6 +304,11 @@ def test_a_client_in_a_child_works_or_names_the_remedy(
     done = subprocess.run((sys.executable, program, case, *routers), capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stderr
     assert output in done.stdout
+
+
+def test_a_generator_that_holds_a_client_does_not_keep_its_program_from_ending(routers: list[str]) -> None:
+    status, output, errors = run(_CLOSES_AT_THE_END, *routers)
+    assert (status, "Python is shutting down" in output, errors) == (0, True, "")
 
 
 def test_gevent_is_refused_with_a_remedy(routers: list[str]) -> None:

@@ -3,12 +3,13 @@
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager, closing
+from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
 
-from tests.client.conftest import PATIENT
 from tests.client.double import Cluster, Master
+from tests.client.network import Network
+from tests.client.virtual_time import takes
 from tests.waiting import until
 from tinysns.client import Client, Limits
 from tinysns.client._links import timing
@@ -44,7 +45,7 @@ async def following(cluster: Cluster, count: int, only: tuple[str, ...] = ()) ->
             texts.append(post.text)
 
     cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
-    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Client(cluster.router_addresses) as client:
         found = Following(cluster, client, count)
         tasks = [asyncio.create_task(read(texts)) for texts in found.texts]
         try:
@@ -139,15 +140,13 @@ async def test_a_timeline_for_chosen_masters_does_not_move(cluster: Cluster) -> 
         assert (cluster.leader.timelines, reader.timelines) == (1, 0)
 
 
-async def test_reads_use_the_voters_while_no_reader_answers(cluster: Cluster) -> None:
+async def test_reads_use_the_voters_while_no_reader_answers(cluster: Cluster, network: Network) -> None:
     cluster.write(Login("ada"))
     killed, silent = await cluster.add_reader(), await cluster.add_reader()
-    await asyncio.gather(killed.kill(), silent.kill())
-    host, port = silent.address.split(":")
-    server = await asyncio.start_server(lambda *_: None, host, int(port))
-    limits = Limits(deadline_seconds=60.0, connect_seconds=60.0)
-    with closing(server):
-        async with Client(cluster.router_addresses, limits=limits) as client:
+    await killed.kill()
+    network.silent.add(silent.address)
+    async with Client(cluster.router_addresses) as client:
+        with takes(0, Limits().try_seconds):
             assert (await client.list("ada")).users == ("ada",)
 
 
@@ -185,7 +184,7 @@ async def test_many_timelines_of_one_client_use_all_voters_and_return_to_one_tha
 async def test_a_timeline_that_was_cancelled_in_an_outage_does_not_delay_new_links(cluster: Cluster) -> None:
     first, second, third = cluster.masters
     cluster.write(Login("ada"))
-    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Client(cluster.router_addresses) as client:
         await cluster.met_by(client)
         first.refusing = second.refusing = "no contact with a leader"
         await third.kill()
@@ -195,7 +194,7 @@ async def test_a_timeline_that_was_cancelled_in_an_outage_does_not_delay_new_lin
         errors = await asyncio.gather(reading, return_exceptions=True)  # they keep the frames of the timeline
         await third.start()
         await first.kill()
-        async with asyncio.timeout(pace.MAX_CROWD_SECONDS / 2):
+        with takes(0, timing.DIAL_PAUSES_SECONDS[1]):
             await until(lambda: client.connected == (second.address, third.address))
         assert isinstance(errors[0], asyncio.CancelledError)
 
@@ -221,11 +220,10 @@ async def test_many_timelines_that_open_before_the_second_link_is_ready_need_no_
     follow, delays_seconds = Link._follow, iter([0.0])
 
     async def late_except_the_first(link: Link) -> None:
-        await asyncio.sleep(next(delays_seconds, 0.3))
+        await asyncio.sleep(next(delays_seconds, timing.PREFERRED_MASTER_SECONDS / 2))
         await follow(link)
 
     monkeypatch.setattr(Link, "_follow", late_except_the_first)
-    monkeypatch.setattr(timing, "PREFERRED_MASTER_SECONDS", 60.0)
     cluster.spread = cluster.masters
     async with following(cluster, 3 * pace.FEW_CLIENTS):
         assert [master.timelines for master in cluster.masters] == [pace.FEW_CLIENTS] * 3
@@ -245,23 +243,15 @@ async def test_only_one_master_counts_a_client_that_has_timelines_on_several(clu
         assert len(counting() - {first}) == 1
 
 
-async def test_a_new_spare_link_waits_until_the_timelines_run_again(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(timing, "PREFERRED_MASTER_SECONDS", 60.0)  # the timeline starts on the leader
-    monkeypatch.setattr(pace, "MAX_CROWD_SECONDS", 3600.0)  # no timeout ends the wait
+async def test_a_new_spare_link_waits_until_the_timelines_run_again(cluster: Cluster) -> None:
     first, second, third = cluster.masters
     async with following(cluster, 1) as bob:
         await cluster.met_by(bob.client)
-        second.hang()
-        # The timeline fails before its link. After a kill alone, a busy client can notice the two far apart.
-        first.refusing = "no contact with a leader"
-        cluster.write(Post("ada", ("during the failover",)))
-        await until(lambda: second.timelines)
+        cluster.takes_reads.clear()
         await first.kill()
-        await until(lambda: first.address not in bob.client.connected)
-        await asyncio.sleep(2 * pace.FAILOVER_SECONDS)  # time for a link that must not open
-        assert bob.client.connected == (second.address,)
-        second.resume()
+        await asyncio.sleep(2 * timing.DIAL_PAUSES_SECONDS[1])
+        assert (bob.client.connected, second.timelines) == ((second.address,), 1)
+        cluster.takes_reads.set()
         await bob.receive_one_more()
-        await until(lambda: bob.client.connected == (second.address, third.address))
+        with takes(0, timing.DIAL_PAUSES_SECONDS[1]):  # it first tries the master that the route prefers
+            await until(lambda: bob.client.connected == (second.address, third.address))

@@ -5,18 +5,16 @@ import asyncio
 import pytest
 from grpc import StatusCode
 
-from tests.client.conftest import PATIENT, patient
 from tests.client.double import Cluster, Context, Master
+from tests.client.virtual_time import takes
 from tests.waiting import until
-from tinysns.client import Client, Indefinite, Session
+from tinysns.client import Client, Indefinite, Limits, Session
 from tinysns.client._links import timing
-from tinysns.client._links.link import Link
 from tinysns.domain.writes import Login, Post
 from tinysns.runtime.tasks import cancel
 from tinysns.wire.v1.sns_pb2 import DONE, Answer, Command
 
 
-@patient
 async def test_writes_in_flight_when_their_session_expires_take_effect_once_and_in_order(
     cluster: Cluster, session: Session
 ) -> None:
@@ -41,13 +39,12 @@ async def test_a_master_that_is_too_old_does_not_fail_a_write_that_may_have_take
         await serve(master, requests, context)
 
     monkeypatch.setattr(Master, "Writes", serve_with_next_fault)
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         cluster.write(Login("ada"))
         await client.session().post("ada", "once")
         assert (cluster.posted, faults) == (["once"], [])
 
 
-@patient
 async def test_post_all_fails_indefinitely_if_posts_after_a_refused_one_took_effect(
     cluster: Cluster, session: Session
 ) -> None:
@@ -64,52 +61,36 @@ async def abandon_posts(sessions: list[Session]) -> None:
         answer.cancel()
 
 
-def shorten_timeout_of_writes(cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let writes be late soon on the masters that commit nothing. Health checks keep their long timeout."""
-    slow = [master.address for master in cluster.masters if not master.takes_writes.is_set()]
-    monkeypatch.setattr(Link, "timeout_seconds", lambda link: 0.02 if link.address in slow else PATIENT.try_seconds)
-    monkeypatch.setattr("tinysns.client._links.watchdog.in_crowd", lambda *_: PATIENT.try_seconds)
-    monkeypatch.setattr(timing, "KEPT_WRITES_SECONDS", 0.02)
-    session._sender._stream._note_progress()
-
-
-@patient
-async def test_an_abandoned_write_leaves_a_master_that_alone_is_slow(
-    cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_an_abandoned_write_leaves_a_master_that_alone_is_slow(cluster: Cluster, session: Session) -> None:
     cluster.leader.takes_writes.clear()
     await abandon_posts([session])
-    shorten_timeout_of_writes(cluster, session, monkeypatch)
-    await until(lambda: cluster.posted == ["abandoned"])
+    with takes(Limits().try_seconds):
+        await until(lambda: cluster.posted == ["abandoned"])
 
 
-@patient
 @pytest.mark.parametrize("end", ["the masters recover", "a caller comes"])
 async def test_abandoned_writes_are_not_sent_again_and_again_to_slow_masters(
-    cluster: Cluster, client: Client, session: Session, monkeypatch: pytest.MonkeyPatch, end: str
+    cluster: Cluster, client: Client, session: Session, end: str
 ) -> None:
     for master in cluster.masters:
         master.takes_writes.clear()
     sessions = [client.session() for _ in range(10)]
     await abandon_posts(sessions)
-    shorten_timeout_of_writes(cluster, session, monkeypatch)
-    await until(lambda: sum(master.health_checks for master in cluster.masters) >= 20)
+    await asyncio.sleep(10 * timing.KEPT_WRITES_SECONDS)
     tries = sorted(item.tries for one in sessions for item in one._outbox._on_the_way.values())
     assert tries[:-1] == [1] * 9
     assert tries[-1] <= len(cluster.masters) + 1
 
     if end == "a caller comes":
         (stream,) = (one._sender._stream for one in sessions if one._sender.can_wait)
-        stream._alarm.set(3600)
         sessions[0].submit(Login("ada"))
-        await until(lambda: stream.over)
-    monkeypatch.undo()
+        with takes(0, Limits().try_seconds):
+            await until(lambda: stream.over)
     for master in cluster.masters:
         master.takes_writes.set()
     await until(lambda: cluster.posted == ["abandoned"] * 10)
 
 
-@patient
 async def test_one_session_tries_for_all_while_the_masters_are_overloaded(
     cluster: Cluster, client: Client, session: Session
 ) -> None:
@@ -124,7 +105,6 @@ async def test_one_session_tries_for_all_while_the_masters_are_overloaded(
     await until(lambda: cluster.posted == ["abandoned"] * 10)
 
 
-@patient
 async def test_an_abandoned_sign_up_is_completed(
     cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -145,7 +125,7 @@ async def test_an_abandoned_sign_up_is_completed(
 
 async def test_the_end_of_the_event_loop_sends_no_abandoned_write_again(cluster: Cluster) -> None:
     cluster.leader.takes_writes.clear()
-    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Client(cluster.router_addresses) as client:
         await cluster.met_by(client)
         session = client.session()
         await abandon_posts([session])
@@ -158,7 +138,7 @@ async def test_the_end_of_the_event_loop_sends_no_abandoned_write_again(cluster:
 @pytest.mark.parametrize("turns_earlier", [0, 1])
 async def test_the_end_of_the_event_loop_starts_no_wait_for_a_link(cluster: Cluster, turns_earlier: int) -> None:
     cluster.leader.takes_writes.clear()
-    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Client(cluster.router_addresses) as client:
         session = client.session()
         posting = asyncio.create_task(session.post("ada", "abandoned"))
         await until(lambda: session._outbox.on_the_way)

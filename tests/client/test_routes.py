@@ -5,8 +5,8 @@ from contextlib import aclosing, closing, suppress
 
 import pytest
 
-from tests.client.conftest import PATIENT
 from tests.client.double import NOWHERE, Cluster
+from tests.client.virtual_time import takes
 from tests.waiting import until
 from tinysns.client import Client, Limits, Unreachable
 from tinysns.client._links import timing
@@ -16,21 +16,19 @@ from tinysns.domain.addresses import BadAddress
 IMPATIENT = Limits(connect_seconds=5.0)
 
 
-@pytest.mark.parametrize("how", ["kill", "hang"])
-async def test_a_new_client_does_not_wait_for_a_router_that_is_down(how: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(timing, "ROUTER_ANSWER_SECONDS", 3600.0)  # asked one after the other, a silent one costs that
+@pytest.mark.parametrize(("how", "seconds"), [("kill", 0), ("hang", timing.NEXT_ROUTER_SECONDS)])
+async def test_a_new_client_does_not_wait_for_a_router_that_is_down(how: str, seconds: float) -> None:
     async with Cluster(routers=3) as cluster:
         if how == "kill":
             await cluster.routers[0].kill()
         else:
             cluster.routers[0].hang()
-        async with Client(cluster.router_addresses, limits=PATIENT) as client:
-            assert client.route.leader == cluster.leader.address
+        with takes(seconds):
+            async with Client(cluster.router_addresses) as client:
+                assert client.route.leader == cluster.leader.address
 
 
-async def test_one_router_is_asked_while_it_answers(monkeypatch: pytest.MonkeyPatch) -> None:
-    for limit in ("NEXT_ROUTER_SECONDS", "ROUTER_ANSWER_SECONDS"):  # it is never too slow
-        monkeypatch.setattr(timing, limit, 60.0)
+async def test_one_router_is_asked_while_it_answers() -> None:
     async with Cluster(routers=3) as cluster:
         for _ in range(20):
             async with Client(cluster.router_addresses):
@@ -38,11 +36,10 @@ async def test_one_router_is_asked_while_it_answers(monkeypatch: pytest.MonkeyPa
         assert [router.asked for router in cluster.routers] == [20, 0, 0]
 
 
-async def test_a_router_that_is_far_away_or_busy_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(timing, "ROUTER_ANSWER_SECONDS", 0.05)
+async def test_a_router_that_is_far_away_or_busy_is_waited_for() -> None:
     async with Cluster() as cluster:
-        cluster.routers[0].answer_seconds = 0.5
-        async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        cluster.routers[0].answer_seconds = 1.5 * timing.ROUTER_ANSWER_SECONDS
+        async with Client(cluster.router_addresses) as client:
             assert client.route.leader == cluster.leader.address
 
 
@@ -68,18 +65,18 @@ async def test_a_master_that_no_route_names_is_tried_when_all_others_are_lost() 
         await unnamed.kill()
 
 
-async def test_a_router_that_hangs_is_left_for_another(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pace, "ROUTER_HEARTBEAT_SECONDS", 0.05)
+async def test_a_router_that_hangs_is_left_for_another() -> None:
     async with Cluster(routers=2) as cluster, Client(cluster.router_addresses[:1]):
         cluster.routers[0].hang()
-        await until(lambda: cluster.routers[1].stays)
+        with takes(2 * pace.ROUTER_HEARTBEAT_SECONDS + timing.ROUTER_ANSWER_SECONDS):
+            await until(lambda: cluster.routers[1].stays)
 
 
 async def test_a_client_outlives_all_routers_that_it_has_known() -> None:
     async with Cluster(routers=3) as cluster:
         first, second, third = cluster.routers
         cluster.routers = [first]
-        async with Client(cluster.router_addresses, limits=PATIENT) as client:
+        async with Client(cluster.router_addresses) as client:
             for old, new in ((first, second), (second, third)):
                 cluster.routers = [old, new]
                 cluster.tell_routers()
@@ -89,32 +86,32 @@ async def test_a_client_outlives_all_routers_that_it_has_known() -> None:
                 await until(lambda: list(client.route.routers) == cluster.router_addresses)
 
 
-async def test_a_router_to_which_no_master_reports_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(timing, "LEADERLESS_SECONDS", 0.0)
-    async with Cluster(routers=2) as cluster, Client(cluster.router_addresses[:1], limits=PATIENT) as client:
+async def test_a_router_to_which_no_master_reports_is_left() -> None:
+    async with Cluster(routers=2) as cluster, Client(cluster.router_addresses[:1]) as client:
+        await cluster.met_by(client)
         cluster.routers[0].is_deserted = True
         cluster.elect()
-        await _route_has(client, 2)
+        with takes(timing.LEADERLESS_SECONDS, timing.LEADERLESS_SECONDS + 1):
+            while client.route.term != 2:
+                await asyncio.sleep(1)
+                cluster.tell_routers()  # as its heartbeat
+                await asyncio.sleep(0.002)
 
 
-async def test_a_new_client_does_not_wait_at_a_router_that_knows_no_leader(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(timing, "LEADERLESS_SECONDS", 3600.0)
+async def test_a_new_client_does_not_wait_at_a_router_that_knows_no_leader() -> None:
     async with Cluster(routers=3) as cluster:
         cluster.routers[0].is_cut_off = cluster.routers[1].is_cut_off = True
-        async with Client(cluster.router_addresses[:1], limits=PATIENT) as client:
-            await until(lambda: client.route.leader == cluster.leader.address)
+        async with Client(cluster.router_addresses[:1]) as client:
+            with takes(0):
+                await until(lambda: client.route.leader == cluster.leader.address)
 
 
-async def test_a_new_client_tries_each_router_only_once_while_none_knows_a_leader(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(timing, "LEADERLESS_SECONDS", 3600.0)
+async def test_a_new_client_tries_each_router_only_once_while_none_knows_a_leader() -> None:
     async with Cluster(routers=3) as cluster:
         for router in cluster.routers:
             router.is_cut_off = True
-        async with Client(cluster.router_addresses[:1], limits=PATIENT):
-            await until(lambda: sum(len(router.stays) for router in cluster.routers) >= 4)
-            await asyncio.sleep(0.5)
+        async with Client(cluster.router_addresses[:1]):
+            await asyncio.sleep(timing.LEADERLESS_SECONDS)
             assert sum(len(router.stays) for router in cluster.routers) == 4
 
 
@@ -129,26 +126,23 @@ async def test_a_router_that_lags_behind_is_left_for_one_that_does_not() -> None
         assert second.stays
 
 
-async def test_a_lower_term_is_accepted_after_a_while_without_a_higher_one(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(timing, "LOWER_TERM_SECONDS", 3600.0)
+async def test_a_lower_term_is_accepted_after_a_while_without_a_higher_one() -> None:
     async with Cluster(routers=2) as cluster:
         cluster.term = 70
         async with Client(cluster.router_addresses) as client:
             await _route_has(client, 70)
             cluster.term = 1  # founded again
             cluster.elect()
-            told = sum(len(router.stays) for router in cluster.routers)
-            await until(lambda: sum(len(router.stays) for router in cluster.routers) >= told + 4)
-            assert client.route.term == 70, "it looked for a router that tells something else"
-            monkeypatch.setattr(timing, "LOWER_TERM_SECONDS", 0.5)
-            await _route_has(client, 2)
+            with takes(timing.LOWER_TERM_SECONDS, timing.LOWER_TERM_SECONDS + 1.5 * timing.ROUTER_PAUSES_SECONDS[1]):
+                await _route_has(client, 2)
+            assert all(len(router.stays) > 2 for router in cluster.routers), "it has looked for a higher term"
             assert client.route.leader == cluster.leader.address
 
 
 async def test_under_balanced_all_calls_stay_with_the_primary_while_it_serves(cluster: Cluster) -> None:
     leader, primary, other = cluster.masters
     cluster.primary = primary
-    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Client(cluster.router_addresses) as client:
         await cluster.met_by(client)
         session = client.session()
         await session.login("ada")
@@ -168,6 +162,7 @@ async def test_under_balanced_all_calls_stay_with_the_primary_while_it_serves(cl
         assert session.master in (leader.address, other.address)
 
 
+@pytest.mark.real_grpc
 @pytest.mark.seconds
 async def test_the_error_names_the_problem_with_the_routers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(timing, "ROUTER_ANSWER_SECONDS", 3600.0)  # a later question may not overwrite what is known

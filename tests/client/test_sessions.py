@@ -2,26 +2,20 @@
 
 import asyncio
 import gc
-import time
 from collections.abc import Iterator
 
 import pytest
 import uvloop
 
-from tests.client.conftest import PATIENT, SOON_SECONDS, patient
 from tests.client.double import FULL_SECONDS, Cluster, Context, Master
+from tests.client.virtual_time import ROUND_TRIPS_SECONDS, takes
 from tests.waiting import until
-from tinysns.client import Client, Definite, Indefinite, Limits, Refusal, Session, Unreachable
+from tinysns.client import Client, Definite, Indefinite, Refusal, Session, Unreachable
 from tinysns.client._links import timing
-from tinysns.client._links.link import Link
-from tinysns.client._writes.outbox import Item
 from tinysns.client.errors import UnknownOutcome
-from tinysns.domain import pace
 from tinysns.domain.writes import Answer, Login, Outcome, Post
 from tinysns.runtime.alarm import Alarm
 from tinysns.wire.v1 import sns_pb2
-
-QUICK = Limits(deadline_seconds=2.0, try_seconds=0.1)  # for what must give up
 
 
 async def test_each_write_returns_its_outcome(client: Client) -> None:
@@ -43,13 +37,12 @@ async def test_each_write_returns_its_outcome(client: Client) -> None:
     assert listing.following == ()
 
 
-async def test_an_idle_client_keeps_its_log_index_current(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_an_idle_client_keeps_its_log_index_current() -> None:
     """Otherwise, the next write would look like one from an expired session."""
-    monkeypatch.setattr(pace, "ROUTER_HEARTBEAT_SECONDS", 0.02)
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         session = client.session()
         await session.login("ada")
-        async with Client(cluster.router_addresses, limits=PATIENT) as other:
+        async with Client(cluster.router_addresses) as other:
             for _ in range(20):
                 await other.session().login("bob")
         index, asked = cluster.model.index, cluster.routers[0].asked
@@ -64,12 +57,11 @@ async def test_a_list_that_takes_long_is_made_once(monkeypatch: pytest.MonkeyPat
 
     async def take_long(self: Master, request: sns_pb2.ListRequest, context: Context) -> sns_pb2.ListReply:
         asked.append(self.name)
-        client._pool.links[self.address]._watchdog.expect_answer(0.02)
-        await until(lambda: self.health_checks >= 3)
+        await asyncio.sleep(5)
         return await make(self, request, context)
 
     monkeypatch.setattr(Master, "List", take_long)
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         await client.session().login("ada")
         assert (await client.list("ada")).users == ("ada",)
     assert len(asked) == 1
@@ -92,69 +84,42 @@ async def test_the_window_bounds_what_is_in_flight(cluster: Cluster, client: Cli
     answers = [session.submit(Post("ada", ("x",))) for _ in range(2)]
     with pytest.raises(RuntimeError, match="no room"):
         session.submit(Post("ada", ("y",)))
-    with pytest.raises(Unreachable):
-        await session.room(deadline_seconds=0.05)
+    with pytest.raises(Unreachable), takes(3):
+        await session.room(deadline_seconds=3)
     cluster.resume_masters()
     assert [(await a).outcome for a in answers] == [Outcome.DONE] * 2
     await session.room()
 
 
-@patient
-async def test_a_call_that_has_waited_for_room_has_only_the_rest_of_its_time(
-    cluster: Cluster, client: Client, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_call_that_has_waited_for_room_has_only_the_rest_of_its_time(cluster: Cluster, client: Client) -> None:
     session = client.session(window=1)
-    cluster.leader.hang()
+    cluster.hang_masters()
     session.submit(Login("ada"))
-    given, submit = list[float | None](), session._submit
-
-    def noted(item: Item, deadline_seconds: float | None = None) -> asyncio.Future[Answer]:
-        given.append(deadline_seconds)
-        return submit(item, deadline_seconds)
-
-    monkeypatch.setattr(session, "_submit", noted)
     waiting = asyncio.create_task(session.login("bob"))
-    await asyncio.sleep(0)  # its time begins
-    await asyncio.sleep(0.2)
-    cluster.leader.resume()
-    await waiting
-    assert given[0] is not None
-    assert given[0] < PATIENT.deadline_seconds - 0.1
+    await asyncio.sleep(4)
+    cluster.fault = lambda: "refuse" if "ada" in cluster.model.users else ""
+    cluster.resume_masters()
+    with pytest.raises(Indefinite), takes(6):
+        await waiting
 
 
-@patient
 async def test_killed_leader_costs_no_write_and_no_timeout(cluster: Cluster, session: Session) -> None:
     assert session.master == cluster.leader.address
     await cluster.leader.kill()
-    async with asyncio.timeout(SOON_SECONDS):
+    with takes(0):
         await session.post("ada", ["after"])
     assert session.master == cluster.masters[1].address
 
 
-async def test_hung_leader_is_left_after_one_try(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    usual = Link.timeout_seconds
-
-    def timeout_seconds(link: Link) -> float:
-        """On a busy machine, a master that runs would also miss the short timeout."""
-        hangs = link.address == cluster.leader.address and not cluster.leader.well
-        return usual(link) if hangs else PATIENT.try_seconds
-
-    monkeypatch.setattr(Link, "timeout_seconds", timeout_seconds)
-    limits = Limits(deadline_seconds=60.0, try_seconds=0.5, connect_seconds=60.0)
-    async with Client(cluster.router_addresses, limits=limits) as client:
-        await cluster.met_by(client)
-        session = client.session()
-        await session.login("ada")
-        cluster.leader.hang()
-        began = asyncio.get_running_loop().time()
+async def test_hung_leader_is_left_after_one_try(cluster: Cluster, session: Session) -> None:
+    cluster.leader.hang()
+    with takes(0.2):
         await session.post("ada", ["after"])
-        assert cluster.posted == ["after"]
-        assert asyncio.get_running_loop().time() - began >= limits.try_seconds
-        assert [master.streams for master in cluster.masters] == [1, 1, 0], "nobody is asked twice"
-        assert session.master == cluster.masters[1].address
+    assert cluster.posted == ["after"]
+    assert [master.streams for master in cluster.masters] == [1, 1, 0], "nobody is asked twice"
+    assert session.master == cluster.masters[1].address
 
 
-@patient
 async def test_a_session_follows_the_leader_and_keeps_its_order(
     cluster: Cluster, client: Client, session: Session
 ) -> None:
@@ -173,8 +138,8 @@ async def test_a_session_follows_the_leader_and_keeps_its_order(
 
 async def test_an_unanswered_write_is_indefinite_and_later_writes_continue(cluster: Cluster, session: Session) -> None:
     cluster.hang_masters()
-    with pytest.raises(Indefinite, match="may still take effect"):
-        await session.submit(Post("ada", ("given up",)), QUICK.deadline_seconds)
+    with pytest.raises(Indefinite, match="may still take effect"), takes(10):
+        await session.post("ada", "given up")
     cluster.resume_masters()
     await session.post("ada", ["next"])
     assert cluster.posted == ["given up", "next"]
@@ -184,8 +149,8 @@ async def test_write_that_was_never_sent_is_definite(cluster: Cluster, client: C
     session = client.session()
     await cluster.kill_masters()
     await until(lambda: not client.connected)
-    with pytest.raises(Definite, match="not sent"):
-        await session.submit(Login("ada"), 0.2)
+    with pytest.raises(Definite, match="not sent"), takes(10):
+        await session.login("ada")
     await cluster.start_masters()
     assert (await session.login("bob")).outcome is Outcome.DONE
     assert list(cluster.model.users) == ["bob"]
@@ -194,28 +159,23 @@ async def test_write_that_was_never_sent_is_definite(cluster: Cluster, client: C
 async def test_an_overloaded_service_is_retried_only_after_its_delay(cluster: Cluster, session: Session) -> None:
     """Else those who are refused would be most of the load."""
     cluster.faults = {"be full": 1.0}
-    began, before = time.monotonic(), sum(master.streams for master in cluster.masters)
-    answer = session.submit(Post("ada", ("patience",)), 60)
-    await until(lambda: sum(master.streams for master in cluster.masters) >= before + 5)
-    assert time.monotonic() - began >= 4 * FULL_SECONDS
+    before, answer = sum(master.streams for master in cluster.masters), session.submit(Post("ada", ("patience",)))
+    with takes(5 * FULL_SECONDS):
+        await until(lambda: sum(master.streams for master in cluster.masters) >= before + 5)
     cluster.faults = {}
     assert (await answer).outcome is Outcome.DONE
 
 
-@patient
 async def test_a_new_route_does_not_end_the_pause_that_an_overloaded_master_has_set(
-    cluster: Cluster, client: Client, session: Session, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, client: Client, session: Session
 ) -> None:
-    monkeypatch.setattr("tests.client.double.FULL_SECONDS", 3600.0)
     cluster.faults = {"be full": 1.0}
     answer = session.submit(Post("ada", ("too early",)))
     await until(lambda: any(link.pauses.asked for link in client._pool.connected()))
     cluster.faults = {}
     cluster.elect()
-    await until(lambda: client.route.term == cluster.term)
-    await client.list("ada")  # time for a write that must not be sent
-    assert (session.master, cluster.posted) == ("", [])
-    answer.cancel()
+    with takes(FULL_SECONDS):
+        await answer
 
 
 async def test_an_expired_session_is_replaced_if_no_write_can_be_duplicated(cluster: Cluster, session: Session) -> None:
@@ -228,7 +188,7 @@ async def test_an_expired_session_is_indefinite_for_a_retried_write(cluster: Clu
     cluster.hang_masters()
     answer = session.submit(Post("ada", ("tried twice",)))
     await until(lambda: session.master)
-    first = session.master  # after a slow login, this is not the leader
+    first = session.master
     await until(lambda: session.master not in ("", first))
     cluster.forgotten, cluster.forgotten_long_ago = set(cluster.model.sessions), True
     cluster.resume_masters()
@@ -257,21 +217,18 @@ async def test_an_outcome_of_a_newer_release_is_indefinite_and_the_session_goes_
     assert not results[1].definite
 
 
-async def test_an_unreferenced_session_is_released(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(timing, "IDLE_STREAM_SECONDS", 0.05)
+async def test_an_unreferenced_session_is_released() -> None:
     async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         for _ in range(10):
             await client.session().login("ada")
-        await until(lambda: gc.collect() >= 0 and not len(client._sessions))
+        await asyncio.sleep(timing.IDLE_STREAM_SECONDS + ROUND_TRIPS_SECONDS)
+        gc.collect()
+        assert not len(client._sessions)
 
 
-async def test_an_idle_stream_is_closed_and_the_next_one_is_watched(
-    cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(timing, "IDLE_STREAM_SECONDS", 0.01)
-    await session.login("ada")
-    await until(lambda: session._sender._stream.over)
-    monkeypatch.undo()
+async def test_an_idle_stream_is_closed_and_the_next_one_is_watched(cluster: Cluster, session: Session) -> None:
+    with takes(timing.IDLE_STREAM_SECONDS):
+        await until(lambda: session._sender._stream.over)
     await session.login("ada")
     cluster.leader.hang()
     await session.login("ada")
@@ -286,18 +243,17 @@ def test_an_alarm_can_be_moved_at_the_very_moment_when_it_is_due() -> None:
         alarm = Alarm(due.set)
         for seconds in (3600, 0.0004, 3600, 0.0004):
             alarm.set(seconds)
-        await asyncio.wait_for(due.wait(), SOON_SECONDS)
+        await asyncio.wait_for(due.wait(), 60)
 
     uvloop.run(ring())
 
 
-@patient
 async def test_a_command_that_was_lost_on_its_way_is_sent_again(cluster: Cluster, session: Session) -> None:
     cluster.faults = {"lose the command": 1.0}
     lost = session.submit(Post("ada", ("lost",)))
     await until(lambda: cluster.lost)
     cluster.faults = {}
-    async with asyncio.timeout(SOON_SECONDS):
+    with takes(0, timing.CALL_PAUSES_SECONDS[1]):
         await asyncio.gather(lost, session.submit(Post("ada", ("next",))))
     assert cluster.posted == ["lost", "next"]
 
@@ -318,9 +274,9 @@ async def test_concurrent_calls_take_effect_in_their_order_also_when_the_window_
 
 async def test_a_write_past_its_deadline_does_not_delay_the_others(cluster: Cluster, session: Session) -> None:
     cluster.hang_masters()
-    answers = [session.submit(Post("ada", ("x",)), QUICK.deadline_seconds) for _ in range(3)]
+    answers = [session.submit(Post("ada", ("x",))) for _ in range(3)]
     answers[2].cancel()
-    async with asyncio.timeout(SOON_SECONDS):
+    with takes(10):
         await session.drain()
     assert [type(a.exception()) for a in answers[:2]] == [Indefinite] * 2
 
@@ -351,7 +307,6 @@ async def test_callbacks_of_answers_have_run_after_a_drain(session: Session) -> 
     await draining
 
 
-@pytest.mark.seconds
 async def test_post_all_reports_its_progress_on_failure(cluster: Cluster, client: Client) -> None:
     session = client.session(window=4)
     await session.login("ada")
@@ -366,7 +321,6 @@ async def test_post_all_reports_its_progress_on_failure(cluster: Cluster, client
                 cluster.hang_masters()
             yield str(n)
 
-    session._limits = Limits(deadline_seconds=5.0, try_seconds=0.1)
     with pytest.raises((Indefinite, Unreachable)) as caught:
         await session.post_all("ada", texts())
     took_effect = len(cluster.model.posts) - 1000
@@ -376,7 +330,7 @@ async def test_post_all_reports_its_progress_on_failure(cluster: Cluster, client
 
 
 async def test_closing_fails_unanswered_writes(cluster: Cluster) -> None:
-    async with Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Client(cluster.router_addresses) as client:
         await cluster.met_by(client)
         session = client.session()
         await session.login("ada")

@@ -8,11 +8,9 @@ from functools import partial
 
 import pytest
 
-from tests.client.conftest import patient
 from tests.client.double import Cluster, Master
 from tests.waiting import until
 from tinysns.client import Client, Limits, Session
-from tinysns.client._links import timing
 from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import Follow, Login, Post
 from tinysns.rpc.channels import open_channel
@@ -53,6 +51,7 @@ async def far_client(cluster: Cluster, round_trip_seconds: float, bytes_per_seco
 
 
 @pytest.mark.seconds
+@pytest.mark.real_grpc
 async def test_writes_on_a_far_line_are_sent_once(cluster: Cluster) -> None:
     async with far_client(cluster, 0.6, 1e7) as client:
         for _ in range(2):
@@ -61,6 +60,7 @@ async def test_writes_on_a_far_line_are_sent_once(cluster: Cluster) -> None:
 
 
 @pytest.mark.seconds
+@pytest.mark.real_grpc
 async def test_long_messages_on_a_slow_line_travel_once_in_each_direction(cluster: Cluster) -> None:
     cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
     async with far_client(cluster, 0.04, 200_000) as client:
@@ -70,6 +70,7 @@ async def test_long_messages_on_a_slow_line_travel_once_in_each_direction(cluste
     assert sum(master.timelines for master in cluster.masters) == 1
 
 
+@pytest.mark.real_grpc
 async def test_a_long_page_gets_the_time_that_a_slow_line_needs(monkeypatch: pytest.MonkeyPatch) -> None:
     async def note_timeout(master: Master, *_: object) -> PostPage:
         found.append(client._pool.links[master.address].timeout_seconds())
@@ -82,7 +83,6 @@ async def test_a_long_page_gets_the_time_that_a_slow_line_needs(monkeypatch: pyt
     assert found[0] > 8 * 50 * 4000 / 256_000
 
 
-@patient
 async def test_post_all_starts_with_no_more_than_a_slow_line_carries_in_time(
     cluster: Cluster, session: Session
 ) -> None:
@@ -95,10 +95,7 @@ async def test_post_all_starts_with_no_more_than_a_slow_line_carries_in_time(
     assert await posting == 200
 
 
-async def test_the_batches_of_post_all_grow_on_a_fast_line(
-    cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(timing, "PROMPT_BATCH_SECONDS", 3600.0)
+async def test_the_batches_of_post_all_grow_on_a_fast_line(cluster: Cluster, session: Session) -> None:
     await session.post_all("ada", ["x" * 4000] * 400)
     sizes = list(Counter(entry_of(post.position) for post in cluster.model.posts).values())
     assert (sizes[0], max(sizes)) == (4, 16)

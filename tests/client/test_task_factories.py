@@ -10,6 +10,8 @@ from tests.client.conftest import SOON_SECONDS
 from tests.client.double import Cluster
 from tinysns.client import Client
 
+pytestmark = pytest.mark.real_grpc
+
 
 async def use_and_close(cluster: Cluster) -> None:
     async with Client(cluster.router_addresses) as client:

@@ -2,18 +2,14 @@
 
 import asyncio
 import math
-from collections.abc import AsyncGenerator
 from contextlib import aclosing
 
 import pytest
 
-from tests.client.conftest import PATIENT, SOON_SECONDS, patient
 from tests.client.double import Cluster
-from tests.waiting import fast_forward, until
+from tests.client.virtual_time import takes
+from tests.waiting import until
 from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable
-from tinysns.client._links import timing
-from tinysns.client.results import TimelinePost
-from tinysns.domain import pace
 from tinysns.domain.writes import Post
 
 
@@ -56,32 +52,31 @@ async def test_a_master_that_is_full_is_left_for_another(cluster: Cluster, clien
     assert [p.text for p in await client.history("bob")] == ["1"]
 
 
-@pytest.mark.parametrize("how", ["kill", "hang", "refuse"])
-async def test_a_timeline_continues_on_another_master(how: str) -> None:
-    limits, heartbeat_ms = (None, 200) if how == "hang" else (PATIENT, 120_000)  # of a hung one silence is all
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits) as client:
+@pytest.mark.parametrize(("how", "seconds"), [("kill", 0), ("hang", 2 * Limits().try_seconds), ("refuse", 0)])
+async def test_a_timeline_continues_on_another_master(how: str, seconds: float) -> None:
+    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         session = client.session()
         await _pair(session)
-        async with aclosing(_posts(client, heartbeat_ms)) as posts:
+        async with aclosing(client.timeline("bob")) as posts:
             await session.post("ada", ["before"])
             assert (await anext(posts)).text == "before"
+            assert await posts.get(0.1) is None  # until it has caught up, the client allows time for long messages
             if how == "kill":
                 await cluster.leader.kill()
             elif how == "hang":
                 cluster.leader.hang()
             else:
                 cluster.leader.refusing = "no contact with a leader"
-            await session.post("ada", ["after"])
-            async with asyncio.timeout(SOON_SECONDS):
+            with takes(seconds):
+                await session.post("ada", ["after"])
                 assert (await anext(posts)).text == "after"
 
 
-@patient
 async def test_a_timeline_that_starts_with_the_newest_posts_skips_none_in_a_failover(
     cluster: Cluster, client: Client, session: Session
 ) -> None:
     await session.post("ada", ["old", "newest"])
-    async with client.timeline("bob", newest=1) as posts, asyncio.timeout(SOON_SECONDS):
+    async with client.timeline("bob", newest=1) as posts:
         assert (await anext(posts)).text == "newest"
         cluster.leader.refusing = "no contact with a leader"
         cluster.write(Post("ada", ("1", "2", "3")))
@@ -89,17 +84,9 @@ async def test_a_timeline_that_starts_with_the_newest_posts_skips_none_in_a_fail
             assert (await anext(posts)).text == text
 
 
-async def _posts(client: Client, heartbeat_ms: int) -> AsyncGenerator[TimelinePost]:
-    async with aclosing(client.timeline_batches("bob", heartbeat_ms=heartbeat_ms)) as batches:
-        async for batch in batches:
-            for post in batch:
-                yield post
-
-
-async def test_a_reported_death_ends_streams_that_look_healthy(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_reported_death_ends_streams_that_look_healthy() -> None:
     """The sockets of a dead process stay open for milliseconds; here, for ever."""
-    monkeypatch.setattr(timing, "DIAL_PAUSES_SECONDS", (3600.0, 3600.0))  # it is away until a router names it again
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         await cluster.met_by(client)
         session = client.session()
         await _pair(session)
@@ -114,7 +101,7 @@ async def test_a_reported_death_ends_streams_that_look_healthy(monkeypatch: pyte
             assert not posting.done()
             cluster.dead = [dead.address]
             cluster.elect()
-            async with asyncio.timeout(SOON_SECONDS):
+            with takes(0):
                 await posting
                 assert [p.text for p in await reading] == ["after"]
             assert dead.address not in client.connected
@@ -126,7 +113,7 @@ async def test_a_reported_death_ends_streams_that_look_healthy(monkeypatch: pyte
 
 
 async def test_death_of_all_routers_is_not_noticed() -> None:
-    async with Cluster(routers=2) as cluster, Client(cluster.router_addresses[:1], limits=PATIENT) as client:
+    async with Cluster(routers=2) as cluster, Client(cluster.router_addresses[:1]) as client:
         await cluster.met_by(client)
         session = client.session()
         await _pair(session)
@@ -139,19 +126,19 @@ async def test_death_of_all_routers_is_not_noticed() -> None:
             assert session.master == cluster.leader.address
 
 
-async def test_routes_come_from_the_next_router_after_one_dies(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pace, "ROUTER_HEARTBEAT_SECONDS", 3600.0)  # a death is noticed by itself
+async def test_routes_come_from_the_next_router_after_one_dies() -> None:
     async with Cluster(routers=2) as cluster, Client(cluster.router_addresses[:1]) as client:
         await cluster.routers[0].kill()
         cluster.elect()
-        await until(lambda: client.route.leader == cluster.leader.address)
+        with takes(0):
+            await until(lambda: client.route.leader == cluster.leader.address)
 
 
 async def test_after_a_crash_of_the_client_nothing_waits_for_ever() -> None:
     async def crash() -> None:
         raise KeyError("a bug")
 
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
+    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
         session = client.session()
         await _pair(session)
         async with aclosing(client.timeline("bob")) as posts:
@@ -161,7 +148,7 @@ async def test_after_a_crash_of_the_client_nothing_waits_for_ever() -> None:
             waiting = [asyncio.ensure_future(anext(posts)), asyncio.ensure_future(session.post("ada", ["after"]))]
             await until(lambda: not client.connected and len(session._outbox))
             client._tasks.start("crash", crash())
-            async with asyncio.timeout(SOON_SECONDS):
+            with takes(0):
                 for error in await asyncio.gather(*waiting, return_exceptions=True):
                     assert "the client has crashed: KeyError('a bug')" in str(error)
                 with pytest.raises(Definite, match="the client has crashed"):
@@ -183,7 +170,7 @@ async def test_a_slow_consumer_stops_the_service_instead_of_filling_its_memory(
     await session.post_all("ada", ("x" * 60_000 for _ in range(600)))  # 36 MB; 3 MB for each message of the double
     async with aclosing(client.timeline("bob")) as posts:
         positions = [(await anext(posts)).position]
-        opened = [m.timelines for m in cluster.masters]  # one, unless the machine stood still
+        opened = [m.timelines for m in cluster.masters]
         await until(lambda: not any(m.shared_timelines for m in cluster.masters))  # the client has closed it
         await client.list("bob")  # a client that opens it again has done so before this answer
         assert len(posts._subscription._unread) <= 2, (
@@ -204,28 +191,26 @@ async def test_timelines_get_an_error_when_the_client_closes(cluster: Cluster) -
         await anext(posts)
         reading = asyncio.ensure_future(anext(posts))
         await asyncio.sleep(0)
-    with pytest.raises(Definite, match="was closed"):
-        async with asyncio.timeout(SOON_SECONDS):
-            await reading
+    with pytest.raises(Definite, match="was closed"), takes(0):
+        await reading
 
 
 async def test_reads_without_a_deadline_are_answered() -> None:
-    forever = Limits(deadline_seconds=math.inf, connect_seconds=60.0)
+    forever = Limits(deadline_seconds=math.inf)
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=forever) as client:
         await _pair(client.session())
-        async with asyncio.timeout(SOON_SECONDS):
+        with takes(0):
             assert (await client.list("ada")).followers == ("ada", "bob")
             assert await client.history("bob") == []
 
 
-@patient
 async def test_the_error_includes_the_reason_of_the_masters(cluster: Cluster, client: Client) -> None:
     await client.session().login("ada")
     for master in cluster.masters:
         master.refusing = "there is no contact with a leader"
     reading = asyncio.gather(client.list("ada"), client.history("ada"), return_exceptions=True)
-    await until(lambda: cluster.masters[1].lists and cluster.masters[1].timelines)  # both have the leader's refusal
-    await fast_forward(reading.done, PATIENT.deadline_seconds)
-    for error in await reading:
+    with takes(10):
+        errors = await reading
+    for error in errors:
         assert isinstance(error, Unreachable)
         assert "no contact with a leader" in str(error)
