@@ -154,6 +154,15 @@ async def test_a_new_call_does_not_wait_for_the_long_pause_of_a_crowd(
         await client.list("ada")
 
 
+async def test_a_new_route_ends_the_long_pause_of_a_crowd(cluster: Cluster, client: Client, session: Session) -> None:
+    await fail_after_sending(cluster, client, [session])
+    await until_long_pause(cluster)
+    refuse(cluster, "")
+    cluster.elect()
+    with takes(0):
+        await until(lambda: cluster.posted == ["failed"])
+
+
 @pytest.mark.parametrize("sign", ["a late write", "a late read", "a late opening", "a new leader"])
 async def test_timelines_leave_a_cut_off_master_that_sends_heartbeats(
     cluster: Cluster, client: Client, sign: str
