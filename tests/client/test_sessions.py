@@ -3,6 +3,7 @@
 import asyncio
 import gc
 from collections.abc import Iterator
+from unittest import mock
 
 import pytest
 import uvloop
@@ -101,6 +102,15 @@ async def test_a_call_that_has_waited_for_room_has_only_the_rest_of_its_time(clu
     cluster.resume_masters()
     with pytest.raises(Indefinite), takes(6):
         await waiting
+
+
+async def test_a_call_that_gets_room_just_at_its_deadline_gets_no_more_time(cluster: Cluster, client: Client) -> None:
+    """The clock of uvloop counts whole milliseconds, so exactly no time can be left."""
+    session = client.session(window=1)
+    session.submit(Login("ada"))
+    clock = mock.patch.object(asyncio.get_running_loop(), "time", side_effect=[0.0, 10.0])
+    with pytest.raises(Unreachable, match="earlier writes"), clock, mock.patch.object(session, "room"):
+        await session.login("bob")
 
 
 async def test_killed_leader_costs_no_write_and_no_timeout(cluster: Cluster, session: Session) -> None:
