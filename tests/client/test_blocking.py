@@ -122,6 +122,20 @@ def test_the_garbage_collector_does_not_block_the_thread_of_all_clients(cluster:
     assert ["cannot wait on its own thread" in error for error in errors] == [True]
 
 
+def test_close_returns_while_its_caller_holds_what_the_thread_of_all_clients_needs(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The garbage collector can close a client inside a handler of logs, whose lock that thread also takes."""
+    monkeypatch.setattr(blocking, "_MAX_CLOSE_SECONDS", 0.01)
+    lock = threading.Lock()
+    with BlockingClient(cluster.router_addresses) as other:
+        client = BlockingClient(cluster.router_addresses).connect()
+        with lock:
+            blocking._loop_of(os.getpid()).call_soon_threadsafe(lock.acquire)
+            client.close()
+        other._run(until(lambda: not client._client.connected))
+
+
 _MANY = """
 import sys
 from tinysns.client import BlockingClient

@@ -7,9 +7,14 @@ import sys
 _grpc_pid = 0  # of the process in which a client has started gRPC's threads
 
 
+def is_forked() -> bool:
+    """Return whether this process is a fork of one in which a client has connected."""
+    return _grpc_pid not in (0, os.getpid())
+
+
 def check_process() -> None:
     """Raise RuntimeError unless a client can run in this process."""
-    if _grpc_pid and _grpc_pid != os.getpid():
+    if is_forked():
         raise RuntimeError(
             "gRPC does not survive os.fork, and the parent process has connected a client; connect only after the fork,"
             ' or start processes with multiprocessing.get_context("spawn")'

@@ -15,10 +15,10 @@ import threading
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import Any, Generic, Self, TypeVar
 
 from tinysns.client._deriving import blocking
-from tinysns.client._process import check_process, enter_process
+from tinysns.client._process import check_process, enter_process, is_forked
 from tinysns.client._writes.pipeline import post_from_thread
 from tinysns.client.blocking_user import BlockingUser
 from tinysns.client.client import Client
@@ -34,7 +34,10 @@ T = TypeVar("T")
 _CLIENT_THREAD, _NOTICE_THREAD = "tinysns clients", "tinysns notices"
 _loops: dict[tuple[int, str], asyncio.AbstractEventLoop] = {}
 _creating = threading.RLock()  # the garbage collector can close a client while this thread creates a loop
-_closing = set[asyncio.Task[None]]()  # no caller waits for these, and their loop keeps only weak references
+_running = set[asyncio.Task[Any]]()  # `close` may not wait for its task, and a loop keeps only weak references
+# After this time, `close` returns and its work goes on. The garbage collector can call it while its thread holds a lock
+# that the clients' thread needs, such as that of a log.
+_MAX_CLOSE_SECONDS = 5.0
 
 
 def _loop_of(pid: int, thread_name: str = _CLIENT_THREAD) -> asyncio.AbstractEventLoop:
@@ -61,10 +64,26 @@ def _why_no_wait() -> str:
     return ""
 
 
-def _start_closing(client: Client) -> None:
-    task = start_task("close a client", client.close())
-    _closing.add(task)
-    task.add_done_callback(_closing.discard)
+class _Work(Generic[T]):
+    """Runs a coroutine on the clients' event loop. `ended` is set at its end."""
+
+    def __init__(self, coroutine: Coroutine[Any, Any, T]) -> None:
+        self.ended = threading.Event()
+        self._loop = _loop_of(os.getpid())
+        self._loop.call_soon_threadsafe(self._start, coroutine)
+
+    def cancel(self) -> None:
+        self._loop.call_soon_threadsafe(lambda: self._task.cancel())
+
+    def result(self) -> T:
+        return self._task.result()
+
+    def _start(self, coroutine: Coroutine[Any, Any, T]) -> None:
+        self._task = start_task("a blocking call", coroutine)
+        _running.add(self._task)
+        self._task.add_done_callback(_running.discard)
+        ended = self.ended
+        self._task.add_done_callback(lambda _: ended.set())
 
 
 def _session(client: "BlockingClient") -> Session:
@@ -95,7 +114,6 @@ class BlockingClient:
         self._client = Client(routers, ca=ca, token=token, limits=limits, on_wait=notify)
         self._notice_delivered: threading.Event | None = None  # of the newest notice
         self._entered: Session | None = None
-        self._pid = 0  # of the process that has connected
 
     def connect(self) -> Self:
         """Connect, unless the client is connected. Return the client. `with` calls this, and `close` at its end.
@@ -103,19 +121,18 @@ class BlockingClient:
         Raise Unreachable if no router answers, or if none knows a master.
         """
         enter_process()
-        self._pid = os.getpid()
         self._run(self._connect())
         return self
 
     def close(self) -> None:
         """End all timelines and connections, for good. You can repeat the call, and make it in `__del__`."""
-        if self._pid not in (0, os.getpid()):
-            return  # after a fork: the parent process closes the client
+        if is_forked() or sys.is_finalizing():
+            return  # the parent process closes the connections, or the end of this one
         self._entered = None
-        if not _why_no_wait():
-            self._run(self._client.close())
-        elif not sys.is_finalizing():  # otherwise, the end of the process closes the connections
-            _loop_of(os.getpid()).call_soon_threadsafe(_start_closing, self._client)
+        closing = _Work(self._client.close())
+        if not _why_no_wait() and closing.ended.wait(_MAX_CLOSE_SECONDS):
+            self._wait_for_notices(_MAX_CLOSE_SECONDS)
+            closing.result()
 
     def __enter__(self) -> Self:
         return self.connect()
@@ -221,21 +238,16 @@ class BlockingClient:
         if why := _why_no_wait():
             work.close()
             raise RuntimeError(why)
-        loop = _loop_of(os.getpid())
-        tasks, ended = list[asyncio.Task[T]](), threading.Event()
-
-        def start() -> None:
-            task = start_task("a blocking call", work)
-            task.add_done_callback(lambda _: ended.set())
-            tasks.append(task)
-
-        loop.call_soon_threadsafe(start)
+        running = _Work(work)
         try:
-            ended.wait()
+            running.ended.wait()
         except BaseException:  # such as KeyboardInterrupt: do not leave `work` running
-            loop.call_soon_threadsafe(lambda: tasks[0].cancel())
-            ended.wait()
+            running.cancel()
+            running.ended.wait()
             raise
+        self._wait_for_notices()
+        return running.result()
+
+    def _wait_for_notices(self, seconds: float | None = None) -> None:
         if self._notice_delivered and threading.current_thread().name != _NOTICE_THREAD:
-            self._notice_delivered.wait()
-        return tasks[0].result()
+            self._notice_delivered.wait(seconds)

@@ -4,7 +4,7 @@ If a stream ends, all later posts of its client are lost. So it stays open until
 fail. It ends earlier in three cases only:
 
     at its start         the metadata or the first message names an unknown user, or neither names one
-    after a bad post     it is too long, empty or by another user; earlier posts are stored first
+    after a bad post     it is too long, or by another user; earlier posts are stored first
     with this process    an orderly stop first stores all held posts; a kill loses up to MAX_HELD_POSTS posts
 
 Posts are written through a session (held_posts.py). The timeline is read from a cursor. Neither depends on the other.
