@@ -1,6 +1,7 @@
 """The servers and channels of `grpc.aio` in memory, for tests in virtual time. test_network.py compares both.
 
 A connection delays each message, and keeps their order. It has no TLS, no limits and no keepalive.
+Only servers wait for their reader: a write of a client never blocks.
 """
 
 import asyncio

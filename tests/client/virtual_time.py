@@ -4,6 +4,7 @@ The client takes all time from its event loop, so it needs no change. Threads, p
 """
 
 import asyncio
+import itertools
 import random
 import zlib
 from collections.abc import Iterator
@@ -43,14 +44,19 @@ class VirtualLoop(async_solipsism.EventLoop):
 @contextmanager
 def in_memory(seed: int = 0) -> Iterator[Network]:
     """Replace the transport of gRPC, and make each random choice of the client follow from the seed."""
-    network, before = Network(), random.getstate()
+    network, before, ports = Network(), random.getstate(), itertools.count(3011)
+
+    def next_ports(count: int) -> list[int]:
+        return [next(ports) for _ in range(count)]
+
     replacements = {
         "grpc.aio.server": network.server,
         "grpc.aio.insecure_channel": network.channel,
         "tinysns.rpc.server.limit_unsent_bytes": lambda _: None,  # these two tune sockets
         "tinysns.rpc.server.watch_connections": mock.AsyncMock(),
         "tinysns.client._links.homes.hash": lambda text: zlib.crc32(text.encode()) * 2654435761 % 2**32,
-        "tests.client.double.free_ports": lambda count: range(3011, 3011 + count),
+        "tests.client.double.free_ports": next_ports,
+        "tests.router.support.free_ports": next_ports,
     }
     with ExitStack() as stack:
         for name, replacement in replacements.items():

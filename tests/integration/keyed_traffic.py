@@ -73,7 +73,7 @@ class KeyedTraffic:
     async def goes_on(self) -> None:
         """Wait until a whole round has begun and ended."""
         wanted = self._rounds + 2
-        await until(lambda: self._rounds >= wanted, SECONDS)
+        await until(lambda: self._rounds >= wanted, seconds=SECONDS)
 
     def stop(self) -> None:
         self._is_stopping = True
@@ -113,9 +113,9 @@ class KeyedTraffic:
         for post in (self._keyed[0], posts[0], self._random.choice(self._keyed)):
             assert await self._author.post(post.text, key=post.text) == post.position
         assert await self._earlier_post(posts[1].text) == posts[1].position
-        await until(lambda: len(self._received) >= len(self._posts), SECONDS)
+        await until(lambda: len(self._received) >= len(self._posts), seconds=SECONDS)
         assert self._received == self._posts
-        await until(lambda: self._received_deletions >= self._deleted, SECONDS)
+        await until(lambda: self._received_deletions >= self._deleted, seconds=SECONDS)
         assert self._received_deletions == self._deleted
 
     async def _earlier_post(self, text: str) -> int:
