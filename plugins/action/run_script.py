@@ -16,7 +16,8 @@ class ActionModule(ActionBase):
         if self._task.check_mode:
             return result | {"skipped": True}
         encoded = base64.b64encode(self._task.args["script"].encode()).decode()
-        result |= self._low_level_execute_command(f'script=$(echo {encoded} | base64 -d) && eval "$script"')
+        # Not `eval`: Ansible appends `&& sleep 0`, and a shell ignores `set -e` before `&&`.
+        result |= self._low_level_execute_command(f'script=$(echo {encoded} | base64 -d) && /bin/sh -c "$script"')
         if result["rc"]:
             result |= {"failed": True, "msg": f"the script failed with status {result['rc']}"}
         return result

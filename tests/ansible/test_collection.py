@@ -31,7 +31,7 @@ USES_LOCAL_FILES = """
     - unarchive: {src: "{{ packed }}", dest: "{{ release_root }}"}
 """
 INSTALLS_AGAIN = """
-    - raw: cd host/tinysns/one && {damage}
+    - raw: cd host/tinysns/one/site && {damage}
     - import_role: {{name: tinysns.cluster.release}}
     - assert: {{that: release_compared.changed == {changed}}}
 """
@@ -96,7 +96,7 @@ def test_the_ca_is_beside_the_inventory_where_ansible_does_not_read_it(project: 
 
 
 def check_release_file(
-    project: Path, folder: Path, programs: Path, first_plays: str = "", last_tasks: str = ""
+    project: Path, folder: Path, programs: Path, first_plays: str = "", last_tasks: str = "", part: str = "site"
 ) -> None:
     """Install a tiny release file with the Ansible in `programs`, which must leave no temporary file."""
     (folder / "collections").symlink_to(project / "collections")
@@ -104,7 +104,7 @@ def check_release_file(
     (folder / "hosts.ini").write_text("[router]\na\n[masters]\na\n[slaves]\na\n")
     (folder / "site.yml").write_text(first_plays + USES_LOCAL_FILES + last_tasks)
     with tarfile.open(folder / "one.tar", "w") as archive:
-        archive.add(folder / "hosts.ini", "tinysns/one/program")
+        archive.add(folder / "hosts.ini", f"tinysns/one/{part}/program")
     with zipfile.ZipFile(folder / "release.zip", "w") as file:
         release = {"python": "3.11", "machine": "x86_64", "id": "one", "compiled": True, "archive": "one.tar"}
         file.writestr("manifest.json", json.dumps({"version": __version__, "releases": [release]}))
@@ -117,7 +117,7 @@ def check_release_file(
     words = ("--inventory=hosts.ini", "--connection=local", f"--extra-vars={json.dumps(settings)}")
     environment = collection.environment() | {"ANSIBLE_LOCAL_TEMP": f"{folder}/tmp", "ANSIBLE_PIPELINING": "true"}
     play("site.yml", *words, folder=folder, environment=environment, programs=programs).succeeded()
-    assert files(folder / "host") == {"tinysns/one/program", "tinysns/one/zz-complete", "files/1"}
+    assert files(folder / "host") == {"tinysns/one/site/program", "tinysns/one/zz-complete", "files/1"}
     assert list((folder / "tmp").rglob("*")) == []
 
 
@@ -126,7 +126,13 @@ def test_a_damaged_release_is_replaced_and_a_whole_one_stays(project: Path, tmp_
     tasks = [INSTALLS_AGAIN.format(damage=damage, changed=True) for damage in damages]
     tasks.append(INSTALLS_AGAIN.format(damage="touch program", changed=False))
     check_release_file(project, tmp_path, BIN, last_tasks="".join(tasks))
-    assert (tmp_path / "host/tinysns/one/program").read_text() == (tmp_path / "hosts.ini").read_text()
+    assert (tmp_path / "host/tinysns/one/site/program").read_text() == (tmp_path / "hosts.ini").read_text()
+
+
+def test_a_script_ends_at_its_first_error(project: Path, tmp_path: Path) -> None:
+    with pytest.raises(AssertionError, match="the script failed"):
+        check_release_file(project, tmp_path, BIN, part="not-site")
+    assert files(tmp_path / "host") == set()
 
 
 def test_a_release_that_would_take_the_reserve_of_a_master_is_refused(project: Path, tmp_path: Path) -> None:
