@@ -82,8 +82,7 @@ class _Work(Generic[T]):
         self._task = start_task("a blocking call", coroutine)
         _running.add(self._task)
         self._task.add_done_callback(_running.discard)
-        ended = self.ended
-        self._task.add_done_callback(lambda _: ended.set())
+        self._task.add_done_callback(lambda _: self.ended.set())
 
 
 def _session(client: "BlockingClient") -> Session:
