@@ -36,7 +36,7 @@ class Host:
 
     def facts(self, data: str = "") -> dict[str, Any]:
         settings = dict.fromkeys(("config", "release_root"), str(self.folder)) | {"data": data or str(self.folder)}
-        return self.program.service(settings | {"files": []}) | self.program.data(Path(settings["data"]))
+        return self.program.service_facts(settings | {"files": []}) | self.program.data_facts(Path(settings["data"]))
 
 
 @pytest.fixture
@@ -104,7 +104,7 @@ members = [
 [tls]
 routers = ["127.0.0.1:3014"]
 """
-    assert host.program.toml(text) == tomllib.loads(text) | {"tls": {}}
+    assert host.program.parse_toml_top_level(text) == tomllib.loads(text) | {"tls": {}}
 
 
 @pytest.mark.programs
