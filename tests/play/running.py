@@ -14,6 +14,8 @@ from tests.waiting import wait_until
 from tinysns.local import keeper
 
 USER_ID = 65534  # nobody
+_SNS = ("-m", "tinysns.cli")
+_UNDISTURBED_SNS = (str(Path(__file__).with_name("undisturbed_sns.py")),)
 
 
 def as_user(*command: str) -> tuple[str, ...]:
@@ -31,10 +33,11 @@ class Playground:
     """Runs from `with` on, and is killed at the end of the block.
 
     `commands`: what it tells its user to type. `router`, `master`: the addresses that it prints, without TLS.
+    `undisturbed`: whether its elections are slow. A test that reads the leader and then acts on it needs that.
     """
 
-    def __init__(self, *options: str, python: str | Path = sys.executable) -> None:
-        command = as_user(str(python), "-P", "-m", "tinysns.cli", "play", *options)
+    def __init__(self, *options: str, python: str | Path = sys.executable, undisturbed: bool = False) -> None:
+        command = as_user(str(python), "-P", *(_UNDISTURBED_SNS if undisturbed else _SNS), "play", *options)
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         assert self.process.stdout is not None
         self.output = ""
@@ -74,7 +77,7 @@ class Playground:
 @contextmanager
 def watch(playground: Playground) -> Iterator[str]:
     """Run `sns watch` for this playground. Yields the address of its page."""
-    command = as_user(sys.executable, "-m", "tinysns.cli", "watch")
+    command = as_user(sys.executable, *_SNS, "watch")
     environment = os.environ | {"SNS_CONFIG": str(playground.folder / "h1/client.toml")}
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment) as process:
         assert process.stdout is not None

@@ -219,7 +219,7 @@ class Displays:
 
 def test_after_a_pause_a_cut_and_random_buttons_the_displays_are_right() -> None:
     faults, chance = Faults(4, 0), random.Random(1)
-    with Playground() as playground, watch(playground) as watcher:
+    with Playground(undisturbed=True) as playground, watch(playground) as watcher:
         displays = Displays(playground, watcher, faults)
         displays.press(*pause(first := displays.leader, True))
         displays.press("cut", {"hosts": [displays.leader]})
@@ -234,7 +234,8 @@ def test_after_a_pause_a_cut_and_random_buttons_the_displays_are_right() -> None
 @pytest.mark.parametrize(("seed", "voters", "readers"), [(2, 4, 0), (3, 3, 1), (4, 5, 0), (5, 4, 1)])
 def test_after_each_random_button_the_displays_are_right(seed: int, voters: int, readers: int) -> None:
     faults, chance = Faults(voters, readers), random.Random(seed)
-    with Playground("--hosts", str(voters), "--readers", str(readers)) as playground, watch(playground) as watcher:
+    size = ("--hosts", str(voters), "--readers", str(readers))
+    with Playground(*size, undisturbed=True) as playground, watch(playground) as watcher:
         displays = Displays(playground, watcher, faults)
         for _ in range(20):
             displays.press(*faults.choose(chance, displays.leader))

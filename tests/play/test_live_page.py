@@ -30,7 +30,7 @@ Look: TypeAlias = Callable[[str], None]
 
 @pytest.fixture(scope="module")
 def playground() -> Iterator[Playground]:
-    with Playground("--readers", "1", "--dialect", "fall2023") as playground:
+    with Playground("--readers", "1", "--dialect", "fall2023", undisturbed=True) as playground:
         yield playground
 
 
@@ -86,7 +86,7 @@ def see_replay(page: Visitor, old_leader: str, term: int) -> None:
 
 
 def test_after_a_kill_of_the_leader_the_post_arrives_and_the_replay_tells_how(page: Visitor, look: Look) -> None:
-    look("start")  # first: a screenshot can keep the leader waiting, and cause an election
+    look("start")
     leader, position = page.wait_until_healthy(), last_post(page)
     term = term_of(page, leader)
     page.click("#try-kill")

@@ -258,7 +258,7 @@ def disk(tmp_path: Path) -> Iterator[SmallDisk]:
 
 @pytest.mark.root
 async def test_a_leader_whose_disk_stalls_hands_over_and_comes_back(tmp_path: Path, disk: SmallDisk) -> None:
-    async with running(tmp_path, logs={1: tmp_path / "h1/disk/log"}, disk_stall_ms=1000) as cluster:
+    async with running(tmp_path, logs={1: tmp_path / "h1/disk/log"}, disk_stall_ms=1000, election_ms=1500) as cluster:
         leader = await cluster.lead(1)
         await leader.write(5, 1, Login("ann"))
         with disk.frozen():

@@ -120,6 +120,7 @@ async def test_a_blocked_event_loop_causes_no_false_problem(tmp_path: Path) -> N
         await asyncio.sleep(0)
         await cluster.settled()
         assert not any(m.replica.problem for m in cluster.alive)
+        other.set_patience(True)  # a busy machine can cause a real election from here on
         await other.write(5, 1, Login("ann"))
 
 

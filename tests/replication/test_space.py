@@ -123,7 +123,7 @@ async def test_a_limit_frees_full_disks_once_all_members_have_it(
     tmp_path: Path, free, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO)
-    async with running(tmp_path) as cluster:
+    async with running(tmp_path, election_ms=1500) as cluster:  # only a leader with the new limit reports h3
         await with_posts(cluster, 40)
         await cluster.equal()
         cluster.retention_posts = 3

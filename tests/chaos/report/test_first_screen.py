@@ -53,7 +53,7 @@ def run(tmp_path_factory: pytest.TempPathFactory) -> tuple[Raw, str]:
     with pytest.MonkeyPatch.context() as patch:
         if os.getuid() == 0:
             patch.setattr(running, "USER_ID", _NAMELESS)
-        with running.Playground("--hosts", "3", "--no-page") as playground:
+        with running.Playground("--hosts", "3", "--no-page", undisturbed=True) as playground:
             patch.setenv("SNS_CONFIG", str(playground.folder / "h1/client.toml"))
             patch.setenv("MPLCONFIGDIR", str(playground.folder))
             plan, output = playground.folder / "plan.json", playground.folder / "reports"
