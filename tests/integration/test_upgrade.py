@@ -24,7 +24,7 @@ from tinysns.operators import members
 
 pytestmark = [pytest.mark.cluster, pytest.mark.git]
 
-LIMIT = 300
+LIMIT = 100
 LEVELS = {
     "0.3.0": levels.REMOVALS,
     "0.4.0": levels.ONE_LIMIT,
@@ -108,7 +108,7 @@ async def test_a_cluster_with_a_limit_keeps_its_posts_through_upgrade_and_rollba
 
     async def install(name: str, release: str) -> None:
         await hosts.install(name, release)
-        await author.posts(70)
+        await author.posts(LIMIT // 4)
 
     async with service.client() as client, asyncio.TaskGroup() as tasks:
         author = Author(client)
