@@ -33,7 +33,7 @@ T = TypeVar("T")
 
 _CLIENT_THREAD, _NOTICE_THREAD = "tinysns clients", "tinysns notices"
 _loops: dict[tuple[int, str], asyncio.AbstractEventLoop] = {}
-_creating = threading.RLock()  # the garbage collector can close a client while this thread creates a loop
+_creating = threading.Lock()
 _running = set[asyncio.Task[Any]]()  # `close` may not wait for its task, and a loop keeps only weak references
 # After this time, `close` returns and its work goes on. The garbage collector can call it while its thread holds a lock
 # that the clients' thread needs, such as that of a log.
@@ -51,7 +51,7 @@ def _loop_of(pid: int, thread_name: str = _CLIENT_THREAD) -> asyncio.AbstractEve
         if (pid, thread_name) not in _loops:
             loop = asyncio.new_event_loop()
             threading.Thread(target=loop.run_forever, name=thread_name, daemon=True).start()
-            _loops.setdefault((pid, thread_name), loop)
+            _loops[pid, thread_name] = loop
         return _loops[pid, thread_name]
 
 
@@ -113,6 +113,7 @@ class BlockingClient:
         self._client = Client(routers, ca=ca, token=token, limits=limits, on_wait=notify)
         self._notice_delivered: threading.Event | None = None  # of the newest notice
         self._entered: Session | None = None
+        self._connect_called = self._close_called = False
 
     def connect(self) -> Self:
         """Connect, unless the client is connected. Return the client. `with` calls this, and `close` at its end.
@@ -120,14 +121,21 @@ class BlockingClient:
         Raise Unreachable if no router answers, or if none knows a master.
         """
         enter_process()
+        self._connect_called = True
         self._run(self._connect())
         return self
 
     def close(self) -> None:
-        """End all timelines and connections, for good. You can repeat the call, and make it in `__del__`."""
+        """End all timelines and connections, for good. You can repeat the call, and make it in `__del__`.
+
+        It waits for at most 5 s, and not at all on the clients' own thread. The connections then end in the background.
+        """
         if is_forked() or sys.is_finalizing():
             return  # the parent process closes the connections, or the end of this one
         self._entered = None
+        self._close_called = True
+        if not self._connect_called:
+            return  # the garbage collector must not create the event loop: it can interrupt the creation of another one
         closing = _Work(self._client.close())
         if not _why_no_wait() and closing.ended.wait(_MAX_CLOSE_SECONDS):
             self._wait_for_notices(_MAX_CLOSE_SECONDS)
@@ -203,6 +211,8 @@ class BlockingClient:
         return BlockingTimeline(timeline, self._wait)
 
     async def _connect(self) -> None:
+        if self._close_called:
+            await self._client.close()  # so that its `connect` raises the error
         await self._client.connect()
         self._entered = self._entered or self._client.session()
 
