@@ -1,5 +1,6 @@
-"""Runs the one check of delivery.py for all authors and all timelines of a run."""
+"""Checks the posts of a run: all timelines with the one check of delivery.py, and the pages that writers have read."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from chaos.checks.course_posts import as_writer
@@ -8,7 +9,7 @@ from chaos.checks.delivery import Delivered, Merge
 from chaos.checks.follows import MixerTimeline
 from chaos.checks.timelines import Finding, Findings, Timeline, Wrong
 from chaos.measures.crowd import different_clients
-from chaos.records.history import Histories
+from chaos.records.history import Histories, WriterHistory, number_of
 from chaos.records.record import RunRecord
 
 
@@ -39,3 +40,13 @@ def check_posts(record: RunRecord, seen: Histories) -> CheckedPosts:
             course.expect(post)
     course.finish(seen.has_full_read)
     return CheckedPosts(merge.finish(seen.has_full_read), of_mixers.of(*Wrong), of_stopped.of(*Wrong))
+
+
+def stale_pages(writers: Iterable[WriterHistory]) -> tuple[str, ...]:
+    """Return a sentence for each page that lacks an acknowledged post. A writer's posts are stored in their order."""
+    return tuple(
+        f"{page.master} returned {page.newest} as the newest post, after post {page.acknowledged} was acknowledged"
+        for writer in writers
+        for page in writer.pages
+        if number_of(page.newest) < page.acknowledged
+    )

@@ -1,7 +1,7 @@
 """Gives a run one of four verdicts, with its reasons.
 
-    fail        a guarantee was broken: a post was lost, duplicated or out of order, a follow was wrong, masters
-                disagree, a target did not recover, or a process ended without a fault
+    fail        a guarantee was broken: a post was lost, duplicated or out of order, a follow was wrong, a read was
+                stale, masters disagree, a target did not recover, or a process ended without a fault
     too slow    no guarantee was broken, but clients waited longer than the budget for this kind of fault allows
     no verdict  nothing was wrong, but the run did not test everything (coverage.py)
     pass        everything was tested, and nothing was wrong
@@ -20,7 +20,7 @@ from chaos.checks.coverage import by_window, coverage_gaps
 from chaos.checks.delivery import Delivered
 from chaos.checks.ends import Crash, crashes
 from chaos.checks.follows import check_follows
-from chaos.checks.posts import check_posts
+from chaos.checks.posts import check_posts, stale_pages
 from chaos.checks.timelines import Finding
 from chaos.measures.costs import CheckedFault, Waits, measure
 from chaos.measures.old_measures import old_measures, over_budget
@@ -47,6 +47,7 @@ class Verdict:
     delivered: Delivered
     course: CoursePosts
     follows: tuple[Finding, ...]
+    stale_pages: tuple[str, ...]  # a sentence for each
     two_leaders: tuple[str, ...]  # a sentence for each term that has them
     different_states: tuple[str, ...]  # a sentence for each log entry at which masters differ
     faults: tuple[CheckedFault, ...]
@@ -61,6 +62,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     delivered = timelines.delivered
     course = check_course(record, seen, delivered.unstored)
     follows = check_follows(seen.mixers) + timelines.of_mixers
+    stale = stale_pages(seen.writers)
     leaders, states = tuple(two_leaders(record.leaders)), tuple(different_states(record.digests))
     posts = by_window(record, (write.answered_ns for write in seen.acknowledged))
     faults, between = measure(plan, record, seen, posts)
@@ -69,6 +71,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     failures = (
         *_wrong_posts(delivered, course),
         *(f"{counted(len(follows), 'follow is', 'follows are')} wrong, the first is {first}" for first in follows[:1]),
+        *(f"{counted(len(stale), 'page was', 'pages were')} stale; first, {first}" for first in stale[:1]),
         *stopped,
         *leaders,
         *states,
@@ -79,8 +82,20 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     slow = tuple(over_budget(plan.budgets_ms, old_measures(faults, seen, record.began_ns)))
     missing = coverage_gaps(plan, record, seen, posts, waits_ms)
     word = Word.FAIL if failures else Word.TOO_SLOW if slow else Word.NO_VERDICT if missing else Word.PASS
-    reasons = (*failures, *slow, *missing)
-    return Verdict(word, reasons, delivered, course, follows, leaders, states, faults, between, stopped, crashed)
+    return Verdict(
+        word=word,
+        reasons=(*failures, *slow, *missing),
+        delivered=delivered,
+        course=course,
+        follows=follows,
+        stale_pages=stale,
+        two_leaders=leaders,
+        different_states=states,
+        faults=faults,
+        between_faults=between,
+        stopped_followers=stopped,
+        crashes=crashed,
+    )
 
 
 def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:

@@ -54,6 +54,15 @@ class Write:
         return min(self.invoked_ns, self.due_ns + _TIMER_NS) if self.due_ns else self.invoked_ns
 
 
+@dataclass(frozen=True, slots=True)
+class PageRead:
+    """A writer's newest post, as one master returned it."""
+
+    master: str
+    acknowledged: int  # the number of the last post that was acknowledged before the read
+    newest: str  # the text of the post
+
+
 @dataclass(frozen=True)
 class WriterHistory:
     """Everything that one writer did, in order. `ended`: it stopped as asked, so the history is complete."""
@@ -62,6 +71,7 @@ class WriterHistory:
     author: str
     writes: Collection[Write]
     ended: bool
+    pages: Collection[PageRead] = ()
 
     @cached_property
     def acknowledged(self) -> Collection[Write]:
@@ -282,7 +292,16 @@ def read_writer(path: Path) -> WriterHistory:
             text, result = text_of(writer.run, writer.author, call.number), results[answer.event]
             yield Write(text, call.number, call.at_ns, answer.at_ns, result, answer.position, call.due_ns)
 
-    return WriterHistory(path.stem, writer.author, Stream(writes, file.counts["invoke"]), bool(file.counts["end"]))
+    def pages() -> Iterator[PageRead]:
+        return (PageRead(line.master, line.number, line.text) for line in file.read("page"))
+
+    return WriterHistory(
+        name=path.stem,
+        author=writer.author,
+        writes=Stream(writes, file.counts["invoke"]),
+        ended=bool(file.counts["end"]),
+        pages=Stream(pages, file.counts["page"]),
+    )
 
 
 def read_receiver(path: Path) -> ReceiverHistory:

@@ -90,6 +90,13 @@ def checks(run: Run) -> list[Check]:
             "; ".join(verdict.stopped_followers),
             _stopped_follower_needs(run),
         ),
+        Check(
+            "no page is stale",
+            "a page has every post that was acknowledged before it",
+            _count(sum(len(writer.pages) for writer in seen.writers), "page"),
+            _first_few(verdict.stale_pages, 3),
+            "a page of posts, which runs before 0.7.0 lack",
+        ),
     ]
 
 

@@ -28,7 +28,7 @@ from chaos.report.summary import summary
 
 _MAX_LINES = 60  # of the journals, for each fault
 _LONG_NS = 30_000_000_000  # of the journals, after a fault that did not end
-_FIGURE = re.compile(r"(waited |up to )?([\d,.]+ m?s)\b")  # bold after one of these words
+_FIGURE = re.compile(r"(waited |took )?([\d,.]+ m?s)\b")  # bold after one of these words
 
 
 def write_html(run: Run) -> None:

@@ -15,16 +15,24 @@ _LOCAL = "The hosts were processes on one machine: Ansible and SSH were not used
 # A wait stands out if a person notices it, and the first tables let the reader expect much less.
 _NOTICED_MS = 200
 _UNEXPECTED_FACTOR = 2
+# A longest wait is named as one event, so that it cannot be mistaken for a downtime, in which clients "waited".
+_EVENTS = {
+    Client.WRITES: "one post",
+    Client.TIMELINE: "one delivery to a follower",
+    Client.COURSE: "one delivery to a course client",
+    Client.READS: "one list call",
+    Client.ARRIVALS: "one login of a new client",
+}
 
 
 class _Longest(NamedTuple):
     ms: int
     expected_ms: int
-    clients: str
+    event: str
     row: str
 
     def __str__(self) -> str:
-        return f"{self.clients} waited up to {duration(self.ms)}"
+        return f"{self.event} took {duration(self.ms)}"
 
 
 def summary(run: Run) -> list[str]:
@@ -65,9 +73,9 @@ def _remarks(run: Run) -> Iterator[str]:
     yield from _never_continued(run)
     yield from _not_recovered(run)
     if (longest := _standing_out(run, faults_of(run.rows))) and str(longest) not in _headline(run):
-        yield f"After {longest.row}, {longest}."
+        yield f"While the cluster recovered from {longest.row}, {longest}."
     if longest := _standing_out(run, [NO_FAULT]):
-        yield f"Without a fault, {longest}."
+        yield f"Between the faults, {longest}."
     outside = len(run.elections) - sum(len(run.elections_after(checked)) for checked in run.measured)
     if outside and len(run.measured) == len(run.plan.steps):  # in the other windows, the cause is unknown
         yield f"Without a fault, {'one election' if outside == 1 else f'{outside} elections'} took place."
@@ -102,6 +110,6 @@ def _longest(run: Run, names: Iterable[str]) -> Iterator[_Longest]:
         shown_ms = {kind: one.max for kind, one in (row.downtime_ms or row.longest_wait_ms).items() if kind in PROBED}
         writers_ms = shown_ms.get(Client.WRITES, 0)
         for kind, figure in row.longest_wait_ms.items():
-            yield _Longest(figure.max, shown_ms.get(kind, writers_ms), NAMES[kind], name)
+            yield _Longest(figure.max, shown_ms.get(kind, writers_ms), _EVENTS[kind], name)
         if row.crowd_ms:
-            yield _Longest(row.crowd_ms["last"].max, writers_ms, "clients of the crowd", name)
+            yield _Longest(row.crowd_ms["last"].max, writers_ms, "one delivery to the crowd", name)

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 
 from chaos.errors import RUNNER_FAILED, CannotRun, Trouble, cannot_write, is_disk_full
@@ -87,10 +88,20 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         began_ns = time.monotonic_ns()
         baseline.begin()
         activity = Activity(folder, len(masters))
-        shared = (plan, options.recover_seconds, remotes, recorder, observer, baseline, activity)
-        steps = enumerate(plan.steps, 1)
-        watch = Watch(lambda: (*traffic.clients.values(), *baseline.helpers))
-        windows = (FaultWindow(n, step, *shared, traffic, on_progress, watch) for n, step in steps)
+        new_window = partial(
+            FaultWindow,
+            plan=plan,
+            recover_seconds=options.recover_seconds,
+            remotes=remotes,
+            recorder=recorder,
+            observer=observer,
+            baseline=baseline,
+            activity=activity,
+            traffic=traffic,
+            on_progress=on_progress,
+            watch=Watch(lambda: (*traffic.clients.values(), *baseline.helpers)),
+        )
+        windows = (new_window(number, step) for number, step in enumerate(plan.steps, 1))
         routers = inventory.router_addresses if options.load.stopped_follower else ()
         suspension, meter = Suspension(traffic, routers, on_progress), IdleMeter()
         if why := _run_windows(windows, EarlyStop(folder, plan.budgets_ms), suspension):

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import itertools
 import random
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -26,7 +26,8 @@ _IN_FLIGHT = 64  # most writes of a session; at this limit, a writer waits
 _POLL_SECONDS = 1.0  # interval at which a blocked writer checks whether it must stop
 SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
 _MIXER_SESSIONS = 2
-_LIST_SECONDS = 2.0
+_READ_SECONDS = 2.0  # of a list or a page
+_PAGE_EVERY_SECONDS = 0.2
 _STATUS_SECONDS = 10.0
 _LOGIN_EVERY_SECONDS = 1.0
 
@@ -36,10 +37,33 @@ class LibraryUser(RecordedClient):
 
     limits = Limits(connect_seconds=10.0)  # all clients connect at the same time, which is slow on a busy machine
 
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        self._written = asyncio.Event()  # for `after_each_write`
+
     async def prepare(self) -> None:
         self.client = await self.connections.enter_async_context(Client(self.routers, limits=self.limits))
         self.session = self.client.session(_IN_FLIGHT)
         await self.session.login(self.user)
+
+    async def stop(self) -> None:
+        await super().stop()
+        self._written.set()
+
+    async def after_each_write(self, masters: Sequence[str]) -> AsyncIterator[tuple[str, grpc.aio.Channel]]:
+        """Yield one master after the other, each at the moment when a write of this user is acknowledged.
+
+        Every master must return that write, even if it does not lead. One that does not wait for it has it a few
+        milliseconds later, so only a read at this moment can show the fault.
+        """
+        channels = {master: await self.connections.enter_async_context(open_channel(master)) for master in masters}
+        for master in itertools.cycle(masters):
+            if not self.stopped.done():
+                self._written.clear()
+                await self._written.wait()
+            if self.stopped.done():
+                return
+            yield master, channels[master]
 
     async def has_room(self) -> bool:
         """Wait a moment until the session takes another write. Posts past their deadline still count as in flight."""
@@ -49,16 +73,18 @@ class LibraryUser(RecordedClient):
             return False
         return True
 
-    def record_answer(self, number: int, future: asyncio.Future[Answer]) -> None:
+    def record_answer(self, number: int, future: asyncio.Future[Answer]) -> bool:
+        """Return whether the post is acknowledged."""
         try:
             answer = future.result()
         except (SnsError, asyncio.CancelledError) as e:
             self.record_error(number, e)
-            return
+            return False
         if answer.outcome is Outcome.DONE:
             self.record(Result.OK, n=number, p=answer.position)
         else:
             self.record(Result.FAIL, n=number, why=answer.outcome.name)
+        return answer.outcome is Outcome.DONE
 
     def record_error(self, number: int, error: BaseException) -> None:
         self.record(Result.FAIL if isinstance(error, Definite) else Result.UNKNOWN, n=number, why=str(error))
@@ -69,9 +95,14 @@ class PacedWriter(LibraryUser):
     """Posts every few milliseconds. At a steady pace, it also sends all posts that were due before `stop`."""
 
     pace: Pace
+    masters: Sequence[str] = ()  # it reads its newest post from these; empty: it does not read
+    _acknowledged: int = 0  # the highest number of an acknowledged post
 
     async def work(self) -> None:
         self.record("writer", run=self.run, author=self.user)
+        await asyncio.gather(self._post(), self._read_pages())
+
+    async def _post(self) -> None:
         loop = asyncio.get_running_loop()
         number, due = 0, loop.time()
         while not self.stopped.done() or (self.pace.steady and due < self.stopped.result()):
@@ -80,12 +111,27 @@ class PacedWriter(LibraryUser):
             number += 1
             self.record("invoke", n=number, due=int(due * 1e9))
             future = self.session.submit(Post(self.user, (text_of(self.run, self.user, number),)))
-            future.add_done_callback(partial(self.record_answer, number))
+            future.add_done_callback(partial(self._on_answer, number))
             due += self.pace.every_ms / 1000
             if not self.pace.steady:
                 due = max(due, loop.time())
             await self.pause(due - loop.time())
         await self.session.drain()
+
+    def _on_answer(self, number: int, future: asyncio.Future[Answer]) -> None:
+        if self.record_answer(number, future):
+            self._acknowledged = max(self._acknowledged, number)
+            self._written.set()
+
+    async def _read_pages(self) -> None:
+        request = sns_pb2.PostsRequest(author=self.user, limit=1)
+        async for master, channel in self.after_each_write(self.masters):
+            acknowledged = self._acknowledged
+            with contextlib.suppress(grpc.aio.AioRpcError):  # a master may refuse a read
+                page = await calls.post_page(channel)(request, timeout=_READ_SECONDS)
+                for post in page.posts:  # a retention limit can leave none
+                    self.record("page", master=master, n=acknowledged, x=post.text)
+            await self.pause(_PAGE_EVERY_SECONDS)
 
 
 @dataclass
@@ -131,14 +177,11 @@ class LiveFollower(LibraryUser):
 
 @dataclass
 class Mixer(LibraryUser):
-    """Follows and unfollows authors all the time in two sessions, while every master lists the follows.
-
-    The masters are asked in turn and directly, because each must return the newest list, even if it does not lead.
-    """
+    """Follows and unfollows authors all the time in two sessions. After a change, a master lists the follows."""
 
     authors: Sequence[str]
     masters: Sequence[str]
-    every_seconds = 0.2  # between the calls of each session, and between lists
+    every_seconds = 0.2  # between the calls of each session
 
     async def work(self) -> None:
         self.record("mixer", user=self.user)
@@ -157,21 +200,21 @@ class Mixer(LibraryUser):
                 self.record_error(number, e)
             else:
                 self.record(Result.OK, n=number, changed=answer.outcome is Outcome.DONE, p=answer.position)
+                if answer.outcome is Outcome.DONE:
+                    self._written.set()
             await asyncio.sleep(self.every_seconds)  # keeps the pace
 
     async def _list(self) -> None:
-        channels = {master: await self.connections.enter_async_context(open_channel(master)) for master in self.masters}
-        in_turn, request = itertools.cycle(self.masters), sns_pb2.ListRequest(user=self.user)
-        while not self.stopped.done():
-            number, master = next(self._numbers), next(in_turn)
+        request = sns_pb2.ListRequest(user=self.user)
+        async for master, channel in self.after_each_write(self.masters):
+            number = next(self._numbers)
             self.record("invoke", n=number, call="list", master=master)
             try:
-                reply = await calls.list_users(channels[master])(request, timeout=_LIST_SECONDS)
+                reply = await calls.list_users(channel)(request, timeout=_READ_SECONDS)
             except grpc.aio.AioRpcError as e:
                 self.record(Result.FAIL, n=number, why=e.code().name)
             else:
                 self.record(Result.OK, n=number, follows=" ".join(reply.following))
-            await asyncio.sleep(self.every_seconds)  # keeps the pace
 
 
 class Visitor(LibraryUser):

@@ -33,7 +33,7 @@ class Traffic:
     routers: Sequence[str]
     load: Load
     followed_on: Sequence[str] = ()  # the masters ("address:port") that followers read from, in turn; empty: any
-    masters: Sequence[str] = ()  # the masters that mixers ask
+    masters: Sequence[str] = ()  # the masters that mixers and the first writer read from
 
     def __enter__(self) -> Self:
         (self.folder / "history").mkdir(parents=True, exist_ok=True)
@@ -48,7 +48,9 @@ class Traffic:
     def prepare(self) -> None:
         """Start all processes: authors log in, followers follow them, and the crowd reads. Raises CannotRun."""
         load = self.load
-        self._writers = [self._add("writer", PacedWriter, load.pace) for _ in range(load.writers)]
+        self._writers = [
+            self._add("writer", PacedWriter, load.pace, () if n else self.masters) for n in range(load.writers)
+        ]
         intervals_ms = itertools.chain((load.course_every_ms,), itertools.repeat(EVERY_MS))
         self._course = [
             self._add("course", CourseClient, family, every_ms)

@@ -306,6 +306,14 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             await abort(context, grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
         return self.model.listing(request.user)
 
+    async def GetPosts(self, request: sns_pb2.PostsRequest, context: Context) -> sns_pb2.PostPage:
+        """Return the newest posts of an author. Other pages need a real master."""
+        if self.cluster.is_older:
+            await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
+        await self._may_serve(context)
+        posts = [post for post in reversed(self.model.posts) if post.author == request.author]
+        return sns_pb2.PostPage(posts=posts[: request.limit], more=len(posts) > request.limit)
+
     async def GetUsers(self, request: sns_pb2.UsersRequest, context: Context) -> sns_pb2.UserPage:
         self.health_checks += request.limit == 1
         if self.cluster.is_older:

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from chaos.checks.timelines import Finding
 from chaos.checks.verdict import Verdict, Word, check_run
-from chaos.records.history import Change, Histories, MixerHistory, Result, StoppedFollowerHistory
+from chaos.records.history import Change, Histories, MixerHistory, PageRead, Result, StoppedFollowerHistory
 from chaos.records.plan import Plan
 from chaos.records.record import FaultRecord, Leader, ProcessEnd, RunRecord, StateDigest
 from tests.chaos.checks.short_runs import assert_findings, assert_sentences, reader, writer
@@ -36,6 +36,13 @@ def test_wrong_follows_are_counted_and_only_the_first_is_named() -> None:
     verdict = failed(seen=replace(SEEN, mixers=(mixer,)))
     assert_sentences([reason for reason in verdict.reasons if "wrong" in reason], "2 a4 m 40")
     assert_findings(verdict.follows, "a4", "a5")
+
+
+def test_stale_pages_are_counted_and_only_the_first_is_named() -> None:
+    pages = [PageRead(f"h{newest}", 3, f"r/ann/{newest}") for newest in (4, 3, 2, 1)]
+    verdict = failed(seen=replace(SEEN, writers=(replace(SEEN.writers[0], pages=pages),)))
+    assert_sentences([reason for reason in verdict.reasons if "stale" in reason], "2 h2 3")
+    assert_sentences(verdict.stale_pages, "h2 3", "h1 3")
 
 
 def test_the_first_three_wrong_posts_of_a_stopped_follower_are_named() -> None:

@@ -116,11 +116,13 @@ def test_a_run_of_an_earlier_release_is_reported_and_compared(tmp_path: Path, re
     for key in ("verdict", "reasons", "acknowledged", "findings", "receivers", "downtime_ms"):
         assert after[key] == before[key], key
     assert [fault["course_ms"] for fault in after["faults"]] == [fault["course_ms"] for fault in before["faults"]]
-    assert [check["name"] for check in after["checks"]] == [check["name"] for check in before["checks"]]
+    names = [check["name"] for check in before["checks"]]
+    assert [check["name"] for check in after["checks"]] == [*names, "no page is stale"]
     changed = [check for check in after["checks"] if check not in before["checks"]]
     assert [(check["title"], check["looked_at"], check["problem"]) for check in changed] == [  # they are not checked
         ("follows are linearizable, and timelines match them", "", ""),
         ("every target recovers, and no other process fails", "", ""),
+        ("a page has every post that was acknowledged before it", "", ""),
     ]
     assert after.keys() >= before.keys()
     compared = CliRunner().invoke(cli, ["compare", str(old / "report.json"), str(new / "report.json")])

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import copy
 import json
 import os
 import random
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from tinysns.replication.problems import Problems
     from tinysns.replication.replica import Replica
     from tinysns.rpc.raw import Context
+    from tinysns.service.v1 import SnsService
     from tinysns.storage.ledger import Changes, Ledger
 
 Right: TypeAlias = Callable[..., Any]
@@ -219,6 +221,27 @@ def unfollow_the_past(right: Right, self: Ledger, user: str, target: str, positi
 @bug("master", "tinysns.service.timelines.audience:Audience.apply_follow")
 def ignore_follows(*_: object) -> None:
     """Keep the authors of an open timeline as they were when it opened. Lists and stored timelines stay right."""
+
+
+# -- read barriers -----------------------------------------------------------------------------------------------------
+
+
+def _without_barrier(service: SnsService) -> SnsService:
+    """Return a copy for one call, so that all other calls keep their barrier."""
+    service = copy.copy(service)
+    service._reads = copy.copy(service._reads)
+    service._reads.barrier = lambda: asyncio.sleep(0)
+    return service
+
+
+@bug("master", "tinysns.service.v1:SnsService.list")
+def list_without_barrier(right: Right, self: SnsService, *arguments: object) -> Awaitable[bytes]:
+    return right(_without_barrier(self), *arguments)
+
+
+@bug("master", "tinysns.service.v1:SnsService.page")
+def page_without_barrier(right: Right, self: SnsService, *arguments: object) -> Awaitable[bytes]:
+    return right(_without_barrier(self), *arguments)
 
 
 # -- agreement ---------------------------------------------------------------------------------------------------------

@@ -14,6 +14,7 @@ LEADERS = "each term has at most one leader"
 DATA = "all masters hold the same data"
 PROCESSES = "every target recovers, and no other process fails"
 STOPPED = "a course client that was stopped receives every post afterwards"
+PAGES = "a page has every post that was acknowledged before it"
 
 
 def plan(*faults: str, seconds: float = 4.0, offset: float = 0.4) -> Plan:
@@ -23,6 +24,7 @@ def plan(*faults: str, seconds: float = 4.0, offset: float = 0.4) -> Plan:
 
 KILL_STANDBY = plan("kill:standby")
 KILL_LEADER = plan("kill:leader")
+LIKE_THE_DEMO = plan(*["kill:leader", "kill:standby", "kill:slave", "kill:router"] * 3, seconds=8)
 WITH_STOPPED_CLIENT = plan("kill:standby", seconds=STOPPED_SECONDS)
 
 
@@ -52,7 +54,7 @@ CASES = (
         "every acknowledged post arrives once",
         bugs.lose_post,
         rf"\b1 lost.*-w1/{bugs.LOST_POST}\b.*never received it",
-        may_also_break=(FOLLOWS,),  # the mixer may follow the author at that moment
+        may_also_break=(FOLLOWS, PAGES),  # the mixer may follow the author, or a page be due, at that moment
     ),
     Case(
         POSTS,
@@ -71,6 +73,8 @@ CASES = (
         plan("kill:router", seconds=30, offset=0.9),  # it excuses 5 s, and more on a slow machine
     ),
     Case(FOLLOWS, "follows are linearizable", bugs.follow_twice, r"-m1 and \S+-w1.*contradicts every order"),
+    Case(FOLLOWS, "follows are linearizable", bugs.list_without_barrier, r"-m1 and \S+-w1: \S+ listed", LIKE_THE_DEMO),
+    Case(PAGES, PAGES, bugs.page_without_barrier, r"returned \S+-w1/\d+ as the newest post", LIKE_THE_DEMO),
     Case(
         FOLLOWS,
         "timelines match them",

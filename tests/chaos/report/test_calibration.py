@@ -45,14 +45,14 @@ def test_a_stall_one_second_after_the_kill_is_in_the_summary(tmp_path: Path) -> 
     (fault,) = report["faults"]
     assert fault["probe_ms"]["writes"] < 60
     assert 280 <= fault["longest_ms"]["writes"] <= 303
-    assert re.fullmatch(r"After kill of leader, .* waited up to (29\d|30\d) ms.", report["summary"][-1])
+    assert re.fullmatch(r".* from kill of leader, one .* took (29\d|30\d) ms.", report["summary"][-1])
 
 
 @pytest.mark.parametrize("begin_ms", [100, 4550], ids=["before", "after"])
 @pytest.mark.usefixtures("empty_picture")
 def test_a_stall_far_from_any_fault_is_in_the_summary(tmp_path: Path, begin_ms: int) -> None:
     report = report_of(tmp_path, stalls=[(begin_ms * MS, 400 * MS), (SIGNAL_NS, 50 * MS)])
-    assert re.fullmatch(r"Without a fault, .* waited up to (39\d|40\d) ms.", report["summary"][-1])
+    assert re.fullmatch(r"Between the faults, one .* took (39\d|40\d) ms.", report["summary"][-1])
 
 
 @pytest.mark.usefixtures("empty_picture")

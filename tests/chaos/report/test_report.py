@@ -107,7 +107,7 @@ def test_a_leader_on_a_host_that_was_replaced_is_named_by_its_host(tmp_path: Pat
 def test_junit_has_a_test_for_each_fault_each_guarantee_and_the_whole(reported: Path) -> None:
     suite = ElementTree.parse(reported / "junit.xml").getroot().find("testsuite")
     assert suite is not None
-    assert (suite.get("tests"), suite.get("failures"), suite.get("errors")) == ("10", "0", "0")
+    assert (suite.get("tests"), suite.get("failures"), suite.get("errors")) == ("11", "0", "0")
 
 
 def test_the_run_of_a_crashed_runner_can_be_reported_but_does_not_pass(tmp_path: Path) -> None:
@@ -176,4 +176,4 @@ def test_the_report_shows_the_load_and_the_idle_cores(tmp_path: Path, idle_cores
     assert ("waited for CPU time" in printed) == warns
     first_screen = (folder / "report.html").read_text().partition('<div class="scroll">')[0]
     assert ("waited for CPU time" in first_screen) == warns
-    assert "followers waited up to <b>2 ms</b>" in first_screen
+    assert "to a follower took <b>2 ms</b>" in first_screen

@@ -9,7 +9,7 @@ import pytest
 
 from chaos.checks.delivery import check_delivery
 from chaos.checks.follows import check_follows
-from chaos.checks.posts import check_posts
+from chaos.checks.posts import check_posts, stale_pages
 from chaos.errors import CannotRun
 from chaos.records import history
 from chaos.records.load import Load, Pace
@@ -45,6 +45,8 @@ async def test_the_records_of_clients_match_what_happened(tmp_path: Path) -> Non
     ]
     found = check_delivery(writers, receivers)
     assert not found.wrong, found
+    assert [bool(writer.pages) for writer in writers] == [True, False]
+    assert stale_pages(writers) == ()
     (mixer,) = seen.mixers
     assert mixer.ended
     assert mixer.listings
@@ -146,10 +148,10 @@ def _posts_by(cluster: Cluster, author: str) -> int:
 
 
 def _all_took_part(folder: Path) -> bool:
-    """Check whether mixers and visitors have made calls."""
+    """Check whether the first writer has read a page, and mixers and visitors have made calls."""
     seen = history.read_histories(folder)
     mixed = all(mixer.listings and sum(change.changed for change in mixer.changes) > 1 for mixer in seen.mixers)
-    return mixed and all(visitor.reads_ns for visitor in seen.visitors)
+    return mixed and bool(seen.writers[0].pages) and all(visitor.reads_ns for visitor in seen.visitors)
 
 
 def _run(cluster: Cluster, folder: Path) -> None:
