@@ -239,7 +239,11 @@ def _figures(status: pb.MasterStatus) -> Iterator[Figure]:
     yield Figure("tinysns_master_proposed_writes_total", status.local_writes, "Writes accepted as the leader")
     yield Figure("tinysns_master_forwarded_writes_total", status.forwarded_writes, "Writes forwarded to the leader")
     yield Figure("tinysns_master_pending_writes", status.pending_writes, "Writes accepted here and not committed yet")
-    yield Figure("tinysns_master_reads_total", status.local_reads, "Lists and openings of timelines answered here")
+    yield Figure(
+        "tinysns_master_reads_total",
+        status.local_reads,
+        "Read barriers passed here: lists, pages, openings of timelines, health checks and deletions",
+    )
     yield Figure("tinysns_master_open_timelines", status.open_streams, "Timelines that are open here")
     yield Figure("tinysns_master_delivered_posts_total", status.posts_delivered, "Posts sent, once for each timeline")
     yield Figure("tinysns_master_users", status.users, "Number of users")
