@@ -217,7 +217,8 @@ class Throttle(Delay):
 
     def proof(self, place: Place) -> str:
         return """tc -s qdisc show dev "$card" | tr '\\n' ' ' |
-  sed -nE 's/.*qdisc tbf.* overlimits ([0-9]+).*/\\1 packets delayed/p' | grep ."""
+  sed -nE 's/.*qdisc tbf.* overlimits ([1-9][0-9]*).*/\\1 packets delayed/p' | grep . ||
+  { echo "no packet was delayed, because the host sends too little; lower --every-ms" >&2; exit 1; }"""
 
 
 def _cut_file(place: Place) -> str:

@@ -28,6 +28,7 @@ SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not c
 _MIXER_SESSIONS = 2
 _READ_SECONDS = 2.0  # of a list or a page
 _PAGE_EVERY_SECONDS = 0.2
+_PAGE_POSTS = 100  # about 10 KB. The fault `throttle` delays such a page, even at the lightest load
 _STATUS_SECONDS = 10.0
 _LOGIN_EVERY_SECONDS = 1.0
 
@@ -95,7 +96,7 @@ class PacedWriter(LibraryUser):
     """Posts every few milliseconds. At a steady pace, it also sends all posts that were due before `stop`."""
 
     pace: Pace
-    masters: Sequence[str] = ()  # it reads its newest post from these; empty: it does not read
+    masters: Sequence[str] = ()  # it reads its newest posts from these; empty: it does not read
     _acknowledged: int = 0  # the highest number of an acknowledged post
 
     async def work(self) -> None:
@@ -124,12 +125,12 @@ class PacedWriter(LibraryUser):
             self._written.set()
 
     async def _read_pages(self) -> None:
-        request = sns_pb2.PostsRequest(author=self.user, limit=1)
+        request = sns_pb2.PostsRequest(author=self.user, limit=_PAGE_POSTS)
         async for master, channel in self.after_each_write(self.masters):
             acknowledged = self._acknowledged
             with contextlib.suppress(grpc.aio.AioRpcError):  # a master may refuse a read
                 page = await calls.post_page(channel)(request, timeout=_READ_SECONDS)
-                for post in page.posts:  # a retention limit can leave none
+                for post in page.posts[:1]:  # a retention limit can leave none
                     self.record("page", master=master, n=acknowledged, x=post.text)
             await self.pause(_PAGE_EVERY_SECONDS)
 

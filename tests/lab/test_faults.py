@@ -33,6 +33,12 @@ group=$(systemctl show -P ControlGroup {SLAVE})
 cat /sys/fs/cgroup$group/memory.max 2>/dev/null || cat /sys/fs/cgroup/memory$group/memory.limit_in_bytes
 cat /sys/fs/cgroup$group/memory.swap.max /sys/fs/cgroup/memory$group/memory.swappiness 2>/dev/null || true
 """
+# Only a delayed packet proves `throttle`, so the leader must send more than its limit lets through at once.
+START_BURSTS = """
+sns login bursts
+systemd-run --quiet --collect --unit=bursts sh -c 'while sleep 0.2; do printf "%05000d\\n" 0; done | sns post bursts -'
+until sns posts bursts | grep -q 00000; do sleep 0.2; done
+"""
 ON_H4 = Victim("h4", ProcessIdentity())
 DISK_FAULTS = ("disk-full", "inodes", "disk-stall", "disk-slow", "disks-slow")
 
@@ -91,6 +97,9 @@ def test_every_kind_of_fault_is_injected_proved_and_undone(service: Service, rem
             print(kind)  # pytest shows it after a failure
             if kind in lacking:
                 assert FAULTS[kind, "available"].available(remotes) == "on h1, the kernel has no netem"
+            elif kind == "narrow":
+                with service.changed("h1", START_BURSTS, "systemctl stop bursts"):
+                    inject_and_undo(service, remotes, kind)
             else:
                 inject_and_undo(service, remotes, kind)
 
