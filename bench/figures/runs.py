@@ -20,6 +20,7 @@ from bench.tables import of_report, paragraphs, table
 from chaos.errors import CannotRun
 from chaos.measures.recovery import Outcome
 from chaos.measures.waits import Client
+from chaos.records.kinds import kind_of, stored_kind
 from chaos.records.plan import LASTS
 from chaos.report import build
 from chaos.report.rows import LEADER_KILLS, NO_FAULT, Row
@@ -76,8 +77,14 @@ def faults(result: Result) -> Iterator[Block]:
 def _table_of_faults(rows: Mapping[str, Row]) -> str:
     """Return the longest waits, with one column for the recovery of all kinds of clients."""
     waits = longest_waits({name: replace(row, recovery={}) for name, row in rows.items()}, PROBED)
-    lines = {name: (*cells, Cell(_recovered(rows[name]))) for name, cells in waits.lines.items()}
+    lines = {_explained(name): (*cells, Cell(_recovered(rows[name]))) for name, cells in waits.lines.items()}
     return of_report(replace(waits, headings=(*waits.headings, "recovered"), lines=lines))
+
+
+def _explained(row: str) -> str:
+    """Return the name of a row, after the first sentence of its fault's description."""
+    description = kind_of(stored_kind(row.partition(" of ")[0])).description
+    return f"{description.partition('. ')[0].removesuffix('.')} (*{row}*)" if description else row
 
 
 def _recovered(row: Row) -> str:

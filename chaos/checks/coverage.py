@@ -1,4 +1,8 @@
-"""Finds what a run should have tested, and did not. A run passes only if nothing is missing."""
+"""Finds what a run should have tested, and did not. A run passes only if nothing is missing.
+
+A master that steps aside without a fault on its host is only a warning, and the full read leaves it out while it is
+aside. The target of a fault must serve again, unless it was aside when the fault began.
+"""
 
 from bisect import bisect_right
 from collections import Counter

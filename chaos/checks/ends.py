@@ -3,7 +3,10 @@
 A fault explains an end if the process is within its reach, and has not ended more often than the fault allows. The
 runner must also have noticed the end before the cluster had recovered, because at that moment all processes answered.
 
-A successor can end before it answers the runner. The reports of its supervisor in the journal count such ends.
+A successor can end before it answers the runner. The reports of its supervisor in the journal count such ends, but
+only since the last boot of their host. After an orderly stop of a slave or router, the check can miss one such end.
+
+records/kinds.py lists what each fault allows: a kill explains one end of its target, and a fault of the network none.
 """
 
 from collections import Counter, defaultdict, deque

@@ -74,8 +74,8 @@ def assert_readme_agrees() -> None:
     assert re.findall(r"<!-- figures: (\w+) -->", README.read_text()) == README_BLOCKS
     for name in README_BLOCKS:
         assert numbers(read_block(README, name)) <= numbers(read_block(FIGURES, name))
-    section = outside_of(r"\w+", README).partition("\n## Figures\n")[2].partition("\n## ")[0]
-    assert not numbers(section)
+    first_screen = outside_of(r"\w+", README).partition("<img")[0]
+    assert not numbers(first_screen)
 
 
 def test_every_figure_of_the_readme_is_in_the_page_of_figures(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -159,7 +159,7 @@ def test_the_table_of_faults_refuses_a_row_of_one_sample(checkout: Path, targets
         assert "pause of standby has fewer than two samples" in found.output
         assert FIGURES.read_text() == (ROOT / FIGURES).read_text()
     else:
-        assert re.search(r"pause of leader \| 2 (\| 5\d \(5\d\) ){3}", read_block(FIGURES, "faults"))
+        assert re.search(r"hangs .*pause of leader\S* \| 2 (\| 5\d \(5\d\) ){3}", read_block(FIGURES, "faults"))
 
 
 @pytest.mark.usefixtures("empty_picture")

@@ -13,6 +13,10 @@ checkpoint has begun to copy:
 A crash or a query can leave a checkpoint unfinished. The file then has some new pages, with or without the new index.
 The note is not synced: an outdated one detects less, and never rejects a healthy state.
 
+A flipped bit goes unnoticed if the running master reads or copies its frame, or if an unfinished checkpoint has copied
+that frame without a note. After a kill, this affects only the last moments before the copy. After a power cut, it can
+affect the whole log.
+
 The format of the log is in https://www.sqlite.org/fileformat2.html#walformat.
 """
 
