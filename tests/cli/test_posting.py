@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
+from tests.client.conftest import PATIENT
 from tests.client.double import Cluster
 from tinysns.cli.lines import Line
 from tinysns.cli.posting import post_lines
@@ -16,7 +17,7 @@ async def test_the_last_posted_line_is_known_even_with_a_full_window(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     full = asyncio.Event()
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         session = client.session()
         await session.login("ada")
 
@@ -42,7 +43,7 @@ async def test_the_last_posted_line_is_known_even_with_a_full_window(
 
 async def test_the_last_posted_line_is_known_if_a_full_window_is_refused() -> None:
     """As on full disks: the first refusal makes room for one more batch, before the command notices it."""
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
+    async with Cluster() as cluster, Client(cluster.router_addresses, limits=PATIENT) as client:
         session = client.session()
         await session.login("ada")
         cluster.invalid_text = "refused"

@@ -24,15 +24,15 @@ from tinysns.operators.status import MasterState, RouterState, SlaveState
 pytestmark = pytest.mark.seconds
 
 
-def like_a_router(settings: str = "x.toml") -> "subprocess.Popen[bytes]":
-    """A process whose command line looks like one's."""
+def like_a_router(settings: str) -> "subprocess.Popen[bytes]":
+    """A process whose command line looks like one's. Any other with the same `settings` counts as its successor."""
     code = "import signal; signal.pause()"
     return subprocess.Popen((sys.executable, "-c", code, "-m", "tinysns.router", settings))
 
 
 @pytest.fixture
-def sleeper() -> Iterator["subprocess.Popen[bytes]"]:
-    process = like_a_router()
+def sleeper(tmp_path: Path) -> Iterator["subprocess.Popen[bytes]"]:
+    process = like_a_router(str(tmp_path))
     yield process
     process.kill()
     process.wait()

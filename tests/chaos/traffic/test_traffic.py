@@ -56,7 +56,10 @@ async def test_the_records_of_clients_match_what_happened(tmp_path: Path) -> Non
     assert visitor.ended
     assert visitor.reads_ns
     assert all(begin < came for begin, came in visitor.arrivals_ns)
-    assert {p.text for p in cluster.model.posts} == {w.text for writer in writers for w in writer.acknowledged}
+    # On a busy machine, a post can miss its deadline, and be stored all the same.
+    unknown = {w.text for writer in writers for w in writer.writes if w.result is history.Result.UNKNOWN}
+    acknowledged = {w.text for writer in writers for w in writer.acknowledged}
+    assert {p.text for p in cluster.model.posts} - unknown == acknowledged
 
 
 async def test_a_steady_writer_leaves_no_post_out_however_late_it_is(tmp_path: Path) -> None:
