@@ -136,10 +136,11 @@ def test_close_returns_while_its_caller_holds_what_the_thread_of_all_clients_nee
         other._run(until(lambda: not client._client.connected))
 
 
-def test_a_client_that_never_connected_closes_for_good_without_an_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_close_before_the_first_connect_creates_no_event_loop_and_lasts(monkeypatch: pytest.MonkeyPatch) -> None:
     """The garbage collector can close it while asyncio creates the first loop, and holds a lock for that."""
     client = BlockingClient([NOWHERE])
     with monkeypatch.context() as patch:
+        patch.setattr(blocking, "_loops", {})
         patch.delattr(blocking, "_loop_of")
         client.close()
     with pytest.raises(RuntimeError, match="closed"):

@@ -12,6 +12,7 @@ import functools
 import os
 import sys
 import threading
+import time
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 from pathlib import Path
 from types import TracebackType
@@ -113,7 +114,7 @@ class BlockingClient:
         self._client = Client(routers, ca=ca, token=token, limits=limits, on_wait=notify)
         self._notice_delivered: threading.Event | None = None  # of the newest notice
         self._entered: Session | None = None
-        self._connect_called = self._close_called = False
+        self._close_called = False
 
     def connect(self) -> Self:
         """Connect, unless the client is connected. Return the client. `with` calls this, and `close` at its end.
@@ -121,7 +122,6 @@ class BlockingClient:
         Raise Unreachable if no router answers, or if none knows a master.
         """
         enter_process()
-        self._connect_called = True
         self._run(self._connect())
         return self
 
@@ -134,11 +134,12 @@ class BlockingClient:
             return  # the parent process closes the connections, or the end of this one
         self._entered = None
         self._close_called = True
-        if not self._connect_called:
-            return  # the garbage collector must not create the event loop: it can interrupt the creation of another one
+        if (os.getpid(), _CLIENT_THREAD) not in _loops:
+            return  # no client has connected; the garbage collector may have interrupted the creation of the loop
+        end = time.monotonic() + _MAX_CLOSE_SECONDS
         closing = _Work(self._client.close())
         if not _why_no_wait() and closing.ended.wait(_MAX_CLOSE_SECONDS):
-            self._wait_for_notices(_MAX_CLOSE_SECONDS)
+            self._wait_for_notices(end - time.monotonic())
             closing.result()
 
     def __enter__(self) -> Self:
