@@ -100,6 +100,9 @@ def _clients(record: RunRecord, seen: Histories) -> Iterator[str]:
         yield "the run had no follower"
     if seen.crowd and not any(author.acknowledged for author in seen.crowd_authors):
         yield "no post for the crowd was acknowledged"
+    for writer in seen.writers:
+        if writer.reads_pages and len({page.master for page in writer.pages}) < len(_needed(record)):
+            yield f"not every master has returned a page to {writer.name}"
     for course in seen.courses:
         if not course.typed:
             yield f"{course.name} typed nothing"

@@ -71,6 +71,7 @@ class WriterHistory:
     author: str
     writes: Collection[Write]
     ended: bool
+    reads_pages: bool = False  # whether it tries to
     pages: Collection[PageRead] = ()
 
     @cached_property
@@ -300,6 +301,7 @@ def read_writer(path: Path) -> WriterHistory:
         author=writer.author,
         writes=Stream(writes, file.counts["invoke"]),
         ended=bool(file.counts["end"]),
+        reads_pages=bool(file.counts["reads pages"]),
         pages=Stream(pages, file.counts["page"]),
     )
 

@@ -95,7 +95,7 @@ def checks(run: Run) -> list[Check]:
             "a page has every post that was acknowledged before it",
             _count(sum(len(writer.pages) for writer in seen.writers), "page"),
             _first_few(verdict.stale_pages, 3),
-            "a page of posts, which runs before 0.7.0 lack",
+            "a page of posts from a master; runs before 0.7.0 read none",
         ),
     ]
 

@@ -16,7 +16,7 @@ _NEEDED = {"writer": ("post",), "visitor": ("read", "login"), "mixer": ("change"
 
 
 class Activity:
-    """Watches the clients of a run directory. `masters`: how many a mixer asks for lists."""
+    """Watches the clients of a run directory. `masters`: how many they ask for lists and pages."""
 
     def __init__(self, folder: Path, masters: int) -> None:
         self._masters = masters
@@ -46,6 +46,8 @@ class Activity:
                     return f"{client.name} has changed only {counted(client.changes, 'follow')}"
                 if len(client.listed_by) < self._masters - slow_masters:
                     return f"not every master has listed the follows of {client.name}"
+            if is_last_window and client.reads_pages and len(client.paged_by) < self._masters - slow_masters:
+                return f"not every master has returned a page to {client.name}"
         return ""
 
 
@@ -55,12 +57,18 @@ class _Client:
         self.answered_ns = Counter[str]()  # the last success of each kind of call
         self.changes = 0
         self.listed_by = set[str]()
+        self.reads_pages = False
+        self.paged_by = set[str]()
         self._asked: dict[int, str] = {}  # the masters of open lists, by the number of the call
         self._tail = Tail(path)
 
     def read(self) -> None:
         for line in self._tail.lines(HistoryLine):
-            if line.call == "list":
+            if line.event == "reads pages":
+                self.reads_pages = True
+            elif line.event == "page":
+                self.paged_by.add(line.master)
+            elif line.call == "list":
                 self._asked[line.number] = line.master
             elif master := self._asked.pop(line.number, ""):
                 if line.event == Result.OK:

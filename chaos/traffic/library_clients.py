@@ -125,6 +125,8 @@ class PacedWriter(LibraryUser):
             self._written.set()
 
     async def _read_pages(self) -> None:
+        if self.masters:
+            self.record("reads pages")
         request = sns_pb2.PostsRequest(author=self.user, limit=_PAGE_POSTS)
         async for master, channel in self.after_each_write(self.masters):
             acknowledged = self._acknowledged

@@ -14,6 +14,7 @@ from chaos.records.history import (
     FollowList,
     Histories,
     MixerHistory,
+    PageRead,
     Result,
     StoppedFollowerHistory,
     VisitorHistory,
@@ -39,11 +40,12 @@ RECORD = RunRecord(
 CHANGES = [Change("a", True, S, S, Result.OK, changed=True)] * 20
 LISTS = [FollowList(master, S, S, frozenset()) for master in RECORD.masters]
 MIXER = MixerHistory("mixer-1", "m", CHANGES, LISTS, True, reader("", "mixed-1"), reader("", "live-1"))
+WRITER = replace(writer("a1@1"), reads_pages=True, pages=[PageRead(master, 1, "a1") for master in RECORD.masters])
 VISITOR = VisitorHistory("visitor-1", [S], [(S, S)], ended=True)
 TIMELINE = CourseTimeline("h1:3010", ["r/c/1"], received=[1])
 COURSE = CourseHistory("course-1", "c", (TIMELINE, CourseTimeline("h1:3010", ())), ended=True, reads="a")
 SEEN = Histories(
-    writers=(writer("a1@1"),),
+    writers=(WRITER,),
     receivers=(reader(""), reader("", "reread-h1", live=False)),
     mixers=(MIXER,),
     courses=(COURSE,),
@@ -95,6 +97,8 @@ def test_a_run_needs_all_planned_faults_and_at_least_one(steps: int, expected: s
     ("change", "expected"),
     [
         ({"receivers": SEEN.receivers[1:]}, ["follower"]),
+        ({"writers": (replace(WRITER, pages=WRITER.pages[:1] * 2),)}, ["master page"]),
+        ({"writers": (replace(WRITER, reads_pages=False, pages=()),)}, []),
         ({"crowd_authors": (writer("b1?"),)}, ["crowd"]),
         ({"crowd_authors": (), "crowd": ()}, []),
         ({"crowd_authors": ()}, ["crowd"]),

@@ -31,7 +31,7 @@ def test_each_kind_of_call_must_succeed_in_each_window(history: Path, late: tupl
     assert activity.missing(20, is_last_window=False) == ""
 
 
-def test_the_last_window_needs_enough_changes_and_a_list_from_every_master(history: Path) -> None:
+def test_the_last_window_needs_enough_changes_and_a_list_and_a_page_from_every_master(history: Path) -> None:
     activity, mixer = Activity(history.parent, 2), history / "mixer-1.jsonl"
 
     def ask(number: int, master: str, result: str) -> None:
@@ -47,6 +47,10 @@ def test_the_last_window_needs_enough_changes_and_a_list_from_every_master(histo
     assert "every master" in activity.missing(5, is_last_window=True)
     assert activity.missing(5, is_last_window=True, slow_masters=1) == ""
     ask(3, "h2", "ok")
+    append(history / "writer-1.jsonl", [{"t": 10, "e": "reads pages"}, {"t": 10, "e": "page", "master": "h1"}])
+    assert "page" in activity.missing(5, is_last_window=True)
+    assert activity.missing(5, is_last_window=True, slow_masters=1) == ""
+    append(history / "writer-1.jsonl", [{"t": 10, "e": "page", "master": "h2"}])
     assert activity.missing(5, is_last_window=True) == ""
 
 

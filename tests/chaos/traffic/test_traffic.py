@@ -45,7 +45,7 @@ async def test_the_records_of_clients_match_what_happened(tmp_path: Path) -> Non
     ]
     found = check_delivery(writers, receivers)
     assert not found.wrong, found
-    assert [bool(writer.pages) for writer in writers] == [True, False]
+    assert [(writer.reads_pages, bool(writer.pages)) for writer in writers] == [(True, True), (False, False)]
     assert stale_pages(writers) == ()
     (mixer,) = seen.mixers
     assert mixer.ended
