@@ -71,7 +71,7 @@ class WriterHistory:
     author: str
     writes: Collection[Write]
     ended: bool
-    reads_pages: bool = False  # whether it tries to
+    reads_pages: bool = False  # also if no master has returned one
     pages: Collection[PageRead] = ()
 
     @cached_property

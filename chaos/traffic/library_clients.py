@@ -40,7 +40,7 @@ class LibraryUser(RecordedClient):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self._written = asyncio.Event()  # for `after_each_write`
+        self._written = asyncio.Event()  # for `masters_after_writes`
 
     async def prepare(self) -> None:
         self.client = await self.connections.enter_async_context(Client(self.routers, limits=self.limits))
@@ -51,11 +51,11 @@ class LibraryUser(RecordedClient):
         await super().stop()
         self._written.set()
 
-    async def after_each_write(self, masters: Sequence[str]) -> AsyncIterator[tuple[str, grpc.aio.Channel]]:
-        """Yield one master after the other, each at the moment when a write of this user is acknowledged.
+    async def masters_after_writes(self, masters: Sequence[str]) -> AsyncIterator[tuple[str, grpc.aio.Channel]]:
+        """Wait until the next write of this user is acknowledged, and yield the next master. Repeat until `stop`.
 
-        Every master must return that write, even if it does not lead. One that does not wait for it has it a few
-        milliseconds later, so only a read at this moment can show the fault.
+        Every master must return that write, even if it does not lead. A master without a read barrier is stale for
+        only a few milliseconds, so the read must come at once.
         """
         channels = {master: await self.connections.enter_async_context(open_channel(master)) for master in masters}
         for master in itertools.cycle(masters):
@@ -128,7 +128,7 @@ class PacedWriter(LibraryUser):
         if self.masters:
             self.record("reads pages")
         request = sns_pb2.PostsRequest(author=self.user, limit=_PAGE_POSTS)
-        async for master, channel in self.after_each_write(self.masters):
+        async for master, channel in self.masters_after_writes(self.masters):
             acknowledged = self._acknowledged
             with contextlib.suppress(grpc.aio.AioRpcError):  # a master may refuse a read
                 page = await calls.post_page(channel)(request, timeout=_READ_SECONDS)
@@ -209,7 +209,7 @@ class Mixer(LibraryUser):
 
     async def _list(self) -> None:
         request = sns_pb2.ListRequest(user=self.user)
-        async for master, channel in self.after_each_write(self.masters):
+        async for master, channel in self.masters_after_writes(self.masters):
             number = next(self._numbers)
             self.record("invoke", n=number, call="list", master=master)
             try:
