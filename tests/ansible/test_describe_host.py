@@ -65,6 +65,9 @@ def test_damaged_files_leave_gaps_in_the_facts(host: Host) -> None:
     expected = {"founded": "founded", "cluster": "", "members": {}, "schema": None, "can_go_back": False}
     assert {key: facts[key] for key in expected} == expected
     assert facts["units"] == ["tinysns-slave"]
+    with tarfile.open(host.folder / "previous.tar", "w") as tar:  # an upgrade saves the damaged file
+        tar.add(host.folder / "master.toml")
+    assert host.facts() == facts
 
 
 @pytest.mark.parametrize(("schema", "node", "can_go_back"), [(7, 3, True), (7, 5, False), (8, 3, False)])
