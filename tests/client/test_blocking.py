@@ -90,8 +90,9 @@ def test_a_timeline_that_outlives_its_client_ends_without_warnings(cluster: Clus
     with BlockingClient(cluster.router_addresses) as client:
         posts = _begun(client)
     del posts
-    with pytest.raises(RuntimeError, match="is not connected"):
-        client.login("ada")
+    for call in (lambda: client.login("ada"), lambda: client.user("ada"), client.connect):
+        with pytest.raises(RuntimeError, match=r"a closed BlockingClient .* creates a new one"):
+            call()
 
 
 def test_the_garbage_collector_does_not_block_the_thread_of_all_clients(cluster: Cluster) -> None:

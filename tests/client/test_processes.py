@@ -232,6 +232,36 @@ def posts():
 feed = posts()
 next(feed)
 """
+_SIGNAL_AT_EACH_STEP = """
+import itertools, sys
+from tinysns.client import BlockingClient, Definite, Limits
+def press_ctrl_c():
+    raise KeyboardInterrupt
+def trace(*_):
+    if next(steps) == chosen:
+        handler()
+    return trace
+limits = Limits(deadline_seconds=60, connect_seconds=60, notice_seconds=0)
+for chosen in itertools.count():
+    with BlockingClient(sys.argv[2:], limits=limits, on_wait=lambda _: None) as client:
+        steps, handler = itertools.count(), client.close if sys.argv[1] == "close" else press_ctrl_c
+        try:
+            sys.settrace(trace)
+            client.wait_until_ready()
+            sys.settrace(None)
+        except (KeyboardInterrupt, RuntimeError, Definite):
+            sys.settrace(None)
+    if next(steps) <= chosen:
+        break
+print(chosen > 20)
+"""
+_EXITS_IN_A_NOTICE = """
+import sys
+from tinysns.client import BlockingClient, Limits
+limits = Limits(deadline_seconds=60, connect_seconds=60, notice_seconds=0)
+with BlockingClient(sys.argv[1:], limits=limits, on_wait=lambda _: sys.exit("no service")) as client:
+    print(client.login("ada").position > 0)
+"""
 
 
 @pytest.fixture
@@ -309,6 +339,17 @@ def test_a_client_in_a_child_works_or_names_the_remedy(
 def test_a_generator_that_holds_a_client_does_not_keep_its_program_from_ending(routers: list[str]) -> None:
     status, output, errors = run(_CLOSES_AT_THE_END, *routers)
     assert (status, "Python is shutting down" in output, errors) == (0, True, "")
+
+
+@pytest.mark.parametrize("handler", ["Ctrl-C", "close"])
+def test_a_signal_at_any_step_of_a_blocking_call_causes_no_hang(routers: list[str], handler: str) -> None:
+    status, output, errors = run(_SIGNAL_AT_EACH_STEP, handler, *routers)
+    assert (status, output) == (0, "True\n"), errors
+
+
+def test_an_exit_in_on_wait_is_logged_and_the_program_continues(routers: list[str]) -> None:
+    status, output, errors = run(_EXITS_IN_A_NOTICE, *routers)
+    assert (status, output, "SystemExit: no service" in errors) == (0, "True\n", True)
 
 
 def test_gevent_is_refused_with_a_remedy(routers: list[str]) -> None:

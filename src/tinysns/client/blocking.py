@@ -9,6 +9,7 @@ with BlockingClient("localhost:3010") as client:
 
 import asyncio
 import functools
+import logging
 import os
 import sys
 import threading
@@ -19,6 +20,7 @@ from types import TracebackType
 from typing import Any, Generic, Self, TypeVar
 
 from tinysns.client._deriving import blocking
+from tinysns.client._flag import Flag
 from tinysns.client._process import check_process, enter_process, is_forked
 from tinysns.client._writes.pipeline import post_from_thread
 from tinysns.client.blocking_user import BlockingUser
@@ -31,6 +33,7 @@ from tinysns.client.waits import Wait
 from tinysns.runtime.tasks import start_task
 
 T = TypeVar("T")
+log = logging.getLogger("tinysns.client")
 
 _CLIENT_THREAD, _NOTICE_THREAD = "tinysns clients", "tinysns notices"
 _loops: dict[tuple[int, str], asyncio.AbstractEventLoop] = {}
@@ -69,7 +72,7 @@ class _Work(Generic[T]):
     """Runs a coroutine on the clients' event loop. `ended` is set at its end."""
 
     def __init__(self, coroutine: Coroutine[Any, Any, T]) -> None:
-        self.ended = threading.Event()
+        self.ended = Flag()
         self._loop = _loop_of(os.getpid())
         self._loop.call_soon_threadsafe(self._start, coroutine)
 
@@ -86,6 +89,13 @@ class _Work(Generic[T]):
         self._task.add_done_callback(lambda _: self.ended.set())
 
 
+def _deliver(on_wait: Callable[[Wait], None], wait: Wait) -> None:
+    try:
+        on_wait(wait)
+    except BaseException:  # also that of sys.exit, which would end the thread of all notices
+        log.exception("on_wait has failed")
+
+
 def _session(client: "BlockingClient") -> Session:
     return client._session
 
@@ -98,7 +108,8 @@ class BlockingClient:
     """A client with one session. Its methods do the same as those of Client and Session, and raise the same errors.
 
     You can call them from any thread. That includes `on_wait`, which runs on a thread that all clients share for their
-    notices. A call returns only after its notices were delivered, so keep `on_wait` short.
+    notices. A call returns only after its notices were delivered, so keep `on_wait` short. Its errors are only logged,
+    and `sys.exit` in it does not end the program.
     """
 
     def __init__(
@@ -112,7 +123,7 @@ class BlockingClient:
     ) -> None:
         notify = functools.partial(self._notify, on_wait) if on_wait else None
         self._client = Client(routers, ca=ca, token=token, limits=limits, on_wait=notify)
-        self._notice_delivered: threading.Event | None = None  # of the newest notice
+        self._notice_delivered: Flag | None = None  # of the newest notice
         self._entered: Session | None = None
         self._close_called = False
 
@@ -132,14 +143,13 @@ class BlockingClient:
         """
         if is_forked() or sys.is_finalizing():
             return  # the parent process closes the connections, or the end of this one
-        self._entered = None
         self._close_called = True
         if (os.getpid(), _CLIENT_THREAD) not in _loops:
             return  # no client has connected; the garbage collector may have interrupted the creation of the loop
         end = time.monotonic() + _MAX_CLOSE_SECONDS
         closing = _Work(self._client.close())
         if not _why_no_wait() and closing.ended.wait(_MAX_CLOSE_SECONDS):
-            self._wait_for_notices(end - time.monotonic())
+            self._wait_for_notices(max(0.0, end - time.monotonic()))
             closing.result()
 
     def __enter__(self) -> Self:
@@ -154,6 +164,7 @@ class BlockingClient:
         """Return an object for the calls of one user, as `Client.user` does."""
 
         async def create() -> User:
+            self._raise_if_closed()
             return self._client.user(name, token=token)
 
         check_process()
@@ -203,8 +214,8 @@ class BlockingClient:
 
     def _notify(self, on_wait: Callable[[Wait], None], wait: Wait) -> None:
         """Call `on_wait` on another thread. On the clients' event loop, a blocking call would wait for itself."""
-        loop, delivered = _loop_of(os.getpid(), _NOTICE_THREAD), threading.Event()
-        loop.call_soon_threadsafe(on_wait, wait)
+        loop, delivered = _loop_of(os.getpid(), _NOTICE_THREAD), Flag()
+        loop.call_soon_threadsafe(_deliver, on_wait, wait)
         loop.call_soon_threadsafe(delivered.set)
         self._notice_delivered = delivered
 
@@ -212,8 +223,7 @@ class BlockingClient:
         return BlockingTimeline(timeline, self._wait)
 
     async def _connect(self) -> None:
-        if self._close_called:
-            await self._client.close()  # so that its `connect` raises the error
+        self._raise_if_closed()
         await self._client.connect()
         self._entered = self._entered or self._client.session()
 
@@ -223,9 +233,16 @@ class BlockingClient:
         assert self._entered is not None
         return self._entered
 
+    def _raise_if_closed(self) -> None:
+        if self._close_called:
+            raise RuntimeError(
+                "a closed BlockingClient is not connected; use: with BlockingClient(...), which creates a new one"
+            )
+
     def _check(self) -> None:
         """Raise RuntimeError unless the client is connected, and belongs to this process."""
         check_process()
+        self._raise_if_closed()
         if self._entered is None:
             raise RuntimeError(
                 "a BlockingClient is not connected; use: with BlockingClient(...) as client, or call connect()"
