@@ -1,4 +1,7 @@
-"""`sns play --in-container` serves programs outside, and the files for containers agree with it. No image is built."""
+"""`sns play --in-container` serves programs outside, and the files for containers agree with it.
+
+tests/setup/test_image.py builds the image.
+"""
 
 import json
 import re

@@ -10,7 +10,8 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 SUITES = {"11": "bullseye", "12": "bookworm", "13": "trixie"}
 ALONE = ("setpriv", "--pdeathsig=KILL", "unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
-_NETWORK_FILES = ("etc/hosts", "etc/resolv.conf", "etc/ssl/certs/ca-certificates.crt")
+CERTIFICATES = "etc/ssl/certs/ca-certificates.crt"
+_NETWORK_FILES = ("etc/hosts", "etc/resolv.conf", CERTIFICATES)
 _NETWORK_VARIABLES = ("PIP_", "CONDA_CHANNEL_ALIAS", "SSL_CERT_FILE", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
 
 
@@ -22,6 +23,7 @@ def debian(version: str, packages: Sequence[str], folder: Path) -> Iterator[Path
     try:
         subprocess.run((*ALONE, "mmdebstrap", *options, old_lists, SUITES[version], folder), check=True)
         for name in _NETWORK_FILES:
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(f"/{name}", folder / name)
         yield folder
     finally:
