@@ -255,6 +255,13 @@ for chosen in itertools.count():
         break
 print(chosen > 20)
 """
+_HANDLER_OUTLASTS_A_WAIT = """
+import signal, time
+from tinysns.client._flag import Flag
+signal.signal(signal.SIGALRM, lambda *_: time.sleep(0.3))
+signal.setitimer(signal.ITIMER_REAL, 0.1)
+print(Flag().wait(0.3))
+"""
 _EXITS_IN_A_NOTICE = """
 import sys
 from tinysns.client import BlockingClient, Limits
@@ -345,6 +352,10 @@ def test_a_generator_that_holds_a_client_does_not_keep_its_program_from_ending(r
 def test_a_signal_at_any_step_of_a_blocking_call_causes_no_hang(routers: list[str], handler: str) -> None:
     status, output, errors = run(_SIGNAL_AT_EACH_STEP, handler, *routers)
     assert (status, output) == (0, "True\n"), errors
+
+
+def test_the_wait_of_close_ends_although_a_signal_handler_outlasts_its_limit() -> None:
+    assert run(_HANDLER_OUTLASTS_A_WAIT) == (0, "False\n", "")
 
 
 def test_an_exit_in_on_wait_is_logged_and_the_program_continues(routers: list[str]) -> None:
