@@ -59,7 +59,7 @@ def import_base(podman: tuple[str, ...], folder: Path) -> None:
     """Create BASE. Like Debian's slim image, it lacks the package ca-certificates."""
     with systems.debian(SUPPORTED["debians"][-1], ("apt", "passwd"), folder / "base") as base:
         (trusted := base / "usr/local/share/ca-certificates").mkdir(parents=True)
-        shutil.copyfile(base / systems.CERTIFICATES, trusted / "machine.crt")  # that package replaces the bundle
+        shutil.copyfile(base / systems.CERTIFICATES, trusted / "machine.crt")  # the build renews the bundle from here
         variables = systems.network_variables() | {"PATH": "/usr/sbin:/usr/bin"}
         changes = [f"--change=ENV {name}={value}" for name, value in variables.items()]
         with subprocess.Popen(("tar", "--create", "--directory", base, "."), stdout=subprocess.PIPE) as tar:

@@ -7,12 +7,13 @@ class Flag:
     """Replaces threading.Event on the threads of a user's program.
 
     `Event.wait` holds a lock. Ctrl-C can leave it held, and a signal handler that waits for the same event needs it.
-    Here, waiters share no lock, so both can interrupt `wait` anywhere.
+    Here, waiters share no lock, so any signal can interrupt `wait` at any step.
     """
 
     def __init__(self) -> None:
         self._is_set = False
-        self._waiters: list[threading.Lock] = []  # in Python 3.11, a signal can cancel the timeout of a SimpleQueue
+        # Each waiter blocks on its own lock. In Python 3.11, a SimpleQueue can lose its timeout after a signal.
+        self._waiters: list[threading.Lock] = []
 
     def set(self) -> None:
         self._is_set = True
