@@ -22,6 +22,7 @@ class Member:
 
     def __init__(self, folder: Path) -> None:
         self.state, self.crashes, self._batches = StateMachine.create(folder, "c"), [], []
+        self.compactions = []
         node = SimpleNamespace(
             applied=lambda _: None, committed=lambda _: self._batches.pop() if self._batches else None
         )
@@ -45,6 +46,19 @@ async def member(tmp_path: Path) -> AsyncIterator[Member]:
     await member.applier.close()
     member.state.close()
     assert not member.crashes
+
+
+@pytest.fixture
+def compactor(member: Member, monkeypatch: pytest.MonkeyPatch) -> applier.Compactor:
+    """Its node only records the requests to compact."""
+    monkeypatch.setattr(applier, "measure", lambda *_: SimpleNamespace(is_tight=False))
+    node = SimpleNamespace(
+        status=lambda: SimpleNamespace(first=0, log_bytes=0),
+        compact=lambda index, *_, **__: member.compactions.append(index),
+    )
+    consensus = SimpleNamespace(compact_every_entries=1, keep_entries=0)
+    settings = SimpleNamespace(members=["h1"], me="h1", consensus=consensus)
+    return applier.Compactor(settings, node, member.state, member.applier)
 
 
 @pytest.mark.parametrize("size_bytes", SIZES)
@@ -78,17 +92,21 @@ async def test_an_open_transaction_does_not_keep_a_long_write_ahead_log(
     assert state._opened.wal_bytes() == 0
 
 
+async def test_an_idle_member_repeats_a_compaction_that_its_node_has_ignored(
+    member: Member, compactor: applier.Compactor
+) -> None:
+    await member.apply(100)
+    await compactor.run_once()
+    await compactor.run_once()
+    assert member.compactions == [1, 1]
+
+
 @pytest.mark.parametrize("is_ours", [True, False], ids=["a long query", "a backup"])
 async def test_long_queries_make_way_once_for_the_reset_of_a_long_write_ahead_log(
-    member: Member, monkeypatch: pytest.MonkeyPatch, is_ours: bool
+    member: Member, compactor: applier.Compactor, monkeypatch: pytest.MonkeyPatch, is_ours: bool
 ) -> None:
     monkeypatch.setattr(state_module, "WAL_LIMIT_BYTES", 0)
     monkeypatch.setattr(applier, "_MAKE_WAY_EVERY_BYTES", 0)
-    monkeypatch.setattr(applier, "measure", lambda *_: SimpleNamespace(is_tight=False))
-    consensus = SimpleNamespace(compact_every_entries=1000, keep_entries=0)
-    node = SimpleNamespace(status=lambda: SimpleNamespace(first=0, log_bytes=0))
-    settings = SimpleNamespace(members=["h1"], me="h1", consensus=consensus)
-    compactor = applier.Compactor(settings, node, member.state, member.applier)
 
     async def write_and_checkpoint() -> None:
         await member.apply(100)

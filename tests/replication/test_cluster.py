@@ -214,13 +214,7 @@ async def test_a_member_that_is_too_far_behind_gets_a_snapshot(tmp_path: Path) -
         await absent.kill()
         for n in range(2, 200):
             await leader.write(5, n, Post("ann", (f"post {n}",)))
-
-        def is_compacted(member: Member) -> bool:
-            """A compaction during the fetch could make a second snapshot necessary."""
-            status, threshold = member.replica.status(), member.replica._compactor._threshold_entries
-            return status.first >= 100 and status.last - status.first < threshold
-
-        await until(lambda: all(map(is_compacted, cluster.alive)), "no compaction is due")
+        await until(lambda: all(m.replica.status().first > 10 for m in cluster.alive), "the logs are shorter")
         await absent.start()
         await cluster.settled()
         await until(lambda: absent.replica.applied_index == leader.replica.applied_index, "the absent one caught up")

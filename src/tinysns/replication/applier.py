@@ -215,8 +215,7 @@ class Compactor:
             self._durable = await self._applier.beside(state.checkpoint)
         self._made_way_at_bytes = min(self._made_way_at_bytes, state.kept_log_bytes)
         ended.set()
-        if not is_idle or is_tight:
-            self._compact(is_tight)
+        self._compact(is_tight)  # also if idle: the node ignores a request while it writes the previous compaction
         self._sweeps = state.has_dropped_rows and (is_idle or is_tight)
         if self._sweeps or is_tight:
             await self._applier.beside(state.tidy)
