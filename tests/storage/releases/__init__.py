@@ -14,6 +14,7 @@ Some releases have two clusters. From 0.3.0 on, each has a reader (h4) and delet
     0.5.0-commands  recorded commands with their answers, changed members, and entries that the state of h3 lacks
     0.6.0           the format of 0.5.0, without log files that are kept for reuse
     0.6.0-copying   as 0.5.0-commands, with an unfinished checkpoint on h1, a client.toml, and a failed start
+    0.7.0           an index of the posts
 
 record.py writes the files of a new release.
 """
@@ -31,7 +32,7 @@ from tinysns.client import Listing, TimelinePost
 
 RELEASES = (
     *("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys"),
-    *("0.5.0", "0.5.0-commands", "0.6.0", "0.6.0-copying"),
+    *("0.5.0", "0.5.0-commands", "0.6.0", "0.6.0-copying", "0.7.0"),
 )
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
