@@ -214,6 +214,7 @@ async def test_a_member_that_is_too_far_behind_gets_a_snapshot(tmp_path: Path) -
         await absent.kill()
         for n in range(2, 200):
             await leader.write(5, n, Post("ann", (f"post {n}",)))
+        await cluster.equal()  # so that each snapshot has all entries, and the first one is enough
         await until(lambda: all(m.replica.status().first > 10 for m in cluster.alive), "the logs are shorter")
         await absent.start()
         await cluster.settled()
