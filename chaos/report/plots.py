@@ -155,21 +155,14 @@ def _leaders(axes: Axes, run: Run, end: float) -> list[tuple[float, float, str]]
 
 
 def _downtimes(axes: Axes, run: Run) -> None:
-    """Mark what each fault cost the writers. If there are many faults, label only the longest one."""
+    """Mark the writers' time of each fault, as the table counts it. Among many faults, label only the longest."""
     measured = (checked for checked in run.verdict.faults if Client.WRITES in checked.cost_ms)
     faults = sorted(measured, key=lambda checked: -checked.cost_ms[Client.WRITES])
     marks = [(run.seconds(checked.fault.at_ns), checked.cost_ms[Client.WRITES]) for checked in faults]
     colours = [COLOURS.get(checked.fault.target, _OTHER) for checked in faults]
     axes.scatter([at for at, _ in marks], [ms for _, ms in marks], s=45, marker="D", color=colours, zorder=3)
     if marks:
-        axes.scatter(
-            [],
-            [],
-            s=30,
-            marker="D",
-            color=_OTHER,
-            label="what the fault cost the writers",
-        )
+        axes.scatter([], [], s=30, marker="D", color=_OTHER, label="the writers' time in the table")
     for (at, ms), colour in zip(marks if len(marks) <= _MAX_LABELS else marks[:1], colours, strict=False):
         label = axes.annotate(duration(ms), (at, ms), xytext=(7, 4), textcoords="offset points", color=colour)
         label.set(weight="bold", bbox={"facecolor": "white", "alpha": 0.8, "linewidth": 0, "pad": 1})
