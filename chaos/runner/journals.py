@@ -30,7 +30,7 @@ _BOOT = """\
 import time
 boot_id = open("/proc/sys/kernel/random/boot_id").read().strip().replace("-", "")
 print(boot_id, max(time.time_ns() - time.monotonic_ns() for _ in range(3)))"""
-_OURS = re.compile(r"[A-Z]+ (\w+) [\w.]+: (.*)")  # see tinysns.runtime.process.set_up_logging
+_OURS = re.compile(r"^[A-Z]+ (\w+) [\w.]+: (.*)")  # see tinysns.runtime.process.set_up_logging
 _MAX_CHARACTERS = 1000
 _MAX_LATE_SECONDS = 20.0  # of the journal after an event; if they differ by more, a fault has changed a clock
 

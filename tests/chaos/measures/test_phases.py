@@ -17,6 +17,7 @@ from tests.chaos.factories import MS, WRITERS, silent
 from tests.chaos.fake_hosts import HOSTS, FakeHosts
 from tinysns.domain.events import Elected, Ended, Event
 
+FROM_SYSTEMD = "Started Tiny SNS on h2: the slave"  # "SNS on h2:" resembles a level, a process and a logger
 CURSORS = {host.name: "s=1;i=2" for host in HOSTS}
 HOUR_NS = 3600 * 10**9
 ELECTED = Elected(leader="h3", term=6, at=1.0, here=True, lost="h2", lost_term=5, lost_ms=6.0)
@@ -62,6 +63,7 @@ class HourAhead(FakeHosts):
         assert "--after-cursor=s=1;i=2" in script
         lines = (  # boot, wall clock, monotonic clock, message
             ("this", now - 3600, 5, "INFO master tinysns.master.app: serving"),
+            ("this", now, 5, FROM_SYSTEMD),
             ("earlier", now, 9000, list(b"ok\nTraceback \xff")),
             ("this", now, 5, f"INFO master tinysns.replication.replica: {elected}"),
         )
@@ -78,7 +80,7 @@ def test_journals_are_kept_by_the_clock_of_the_runner(tmp_path: Path) -> None:
     ended_ns, journal = time.monotonic_ns(), read_journal(tmp_path)
     found = [said for said in journal if began_ns - HOUR_NS // 2 <= said.at_ns <= ended_ns + HOUR_NS // 2]
     assert {(said.host, said.text) for said in found if not said.event} == {
-        (host.name, said) for host in HOSTS for said in ("master: serving", "ok")
+        (host.name, said) for host in HOSTS for said in ("master: serving", FROM_SYSTEMD, "ok")
     }
     assert [said.text for said in found if said.event] == [f"master: {ELECTED.sentence}"] * len(HOSTS)
 
