@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicI32, Ordering::Relaxed};
 use std::sync::Arc;
 
 use raft_engine::env::{FileSystem, Handle, Permission, WriteExt};
+use rustix::fs::{fadvise, Advice};
 
 use super::fail_stop;
 use super::io_notes::IoNotes;
@@ -95,20 +96,29 @@ impl FileSystem for NotedFiles {
 /// the data in its cache and marks it as written. Reads return it, although it is not on the disk. Only an fsync after
 /// new writes proves that it is.
 ///
-/// Dropping the cache with `fadvise` does not help. After a failed write, ext4 refuses to read that data until it is
-/// mounted again.
+/// The cached pages are dropped first. ext4 marks new blocks as *unwritten* until their first write succeeds, and reads
+/// such blocks as zeros. A write to a page whose first write has failed does not remove that mark, although its fsync
+/// succeeds. A write to a new page does.
 fn write_again(file: &File) -> Result<()> {
     let _ = file.sync_data(); // can return an earlier error; that data is written again below
-    let (mut piece, mut at) = (vec![0; PIECE], 0);
-    loop {
-        let count = file.read_at(&mut piece, at)?;
-        if count == 0 {
-            return Ok(());
-        }
-        file.write_all_at(&piece[..count], at)?;
+    let size = file.metadata()?.len();
+    let offsets = (0..size).step_by(PIECE);
+    let pieces = offsets.clone().map(|at| read_piece(file, at, size)).collect::<Result<Vec<_>>>()?;
+    fadvise(file, 0, None, Advice::DontNeed)?; // the whole file: the kernel keeps a unit that a range only overlaps
+    for (at, piece) in offsets.zip(pieces) {
+        file.write_all_at(&piece, at)?;
         file.sync_data()?;
-        at += count as u64;
     }
+    file.set_len(size)
+}
+
+/// Reads one piece, and fills its last page with zeros. To write a part of a page, the kernel reads that page from the
+/// disk. Some systems refuse to read a block whose last write has failed.
+fn read_piece(file: &File, at: u64, file_size: u64) -> Result<Vec<u8>> {
+    let count = usize::try_from(file_size - at).map_or(PIECE, |rest| rest.min(PIECE));
+    let mut piece = vec![0; count.next_multiple_of(PAGE)];
+    file.read_exact_at(&mut piece[..count], at)?;
+    Ok(piece)
 }
 
 /// raft-engine syncs the folder again itself. This call comes first, so that its duration is recorded.
