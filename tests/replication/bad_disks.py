@@ -3,6 +3,9 @@
 A loop device keeps its blocks in a *backing file*. That of a failing disk is on a small memory file system, which
 `fail` fills. Writes to new blocks then fail, as on a broken or thin-provisioned disk. The error comes from the next
 fsync, because write() only fills the page cache. The kernel reports each such failure once.
+
+Some kernels report success for a request that begins in an old block, although the rest of it fails. A request has up
+to 1,280 KiB. To be sure of an error, append more than that.
 """
 
 import contextlib
@@ -89,6 +92,8 @@ def failing_disk(folder: Path, mounted_at: Path) -> Iterator[FailingDisk]:
         _mount(mounts, "-t", "tmpfs", "-o", f"size={BACKING_BYTES}", "tinysns-test", str(backing))
         # No journal: a failed write to it would make the file system read-only, which is another fault.
         _mount_image(mounts, backing / "image", mounted_at, "-O", "^has_journal")
+        # The blocks of deleted files count as new ones.
+        subprocess.run(["mount", "-o", "remount,discard", str(mounted_at)], check=True)
         yield FailingDisk(backing, mounted_at)
 
 

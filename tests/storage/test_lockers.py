@@ -4,9 +4,10 @@ import sqlite3
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -15,7 +16,7 @@ from tests.storage.logs import CLUSTER, Log
 from tests.waiting import until
 from tinysns.domain.writes import Login, Outcome
 from tinysns.replication.interface import NotServing
-from tinysns.storage import state
+from tinysns.storage import failed_writes, state
 from tinysns.storage.schema import StateLocked, connect
 from tinysns.storage.state import StateMachine
 
@@ -57,7 +58,7 @@ def test_the_holder_of_a_lock_that_blocks_a_migration_is_named(
     machine: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tinysns.storage.database.connect", partial(connect, busy_seconds=0.05))
-    with sqlite3.connect(machine.database()) as database:
+    with closing(sqlite3.connect(machine.database())) as database:
         database.execute("DROP TABLE accounts")
     machine.close()
     folder = machine.database().parents[1]
@@ -69,17 +70,24 @@ def test_the_holder_of_a_lock_that_blocks_a_migration_is_named(
     StateMachine.open(folder, CLUSTER).close()
 
 
-def test_the_holder_of_a_lock_that_blocks_reads_is_named(
-    machine: StateMachine, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("tinysns.storage.recovery.connect", partial(connect, busy_seconds=0.05))
+@pytest.mark.parametrize(
+    "statements",
+    [("PRAGMA locking_mode = EXCLUSIVE", "DELETE FROM users"), ("DELETE FROM users", "BEGIN IMMEDIATE")],
+    ids=["it blocks reads", "it can change the files while the start compares them"],
+)
+def test_a_start_waits_for_a_lock_and_then_names_its_holder(machine: StateMachine, statements: tuple[str, ...]) -> None:
     Log(machine).login("ann")
     machine.close()
-    with (
-        somebody(machine.database(), "PRAGMA locking_mode = EXCLUSIVE", "DELETE FROM users") as pid,
-        pytest.raises(StateLocked, match=rf"\(pid {pid}\) holds a lock on the state"),
-    ):
-        StateMachine.open(machine.database().parents[1], CLUSTER)
+    folder = machine.database().parents[1]
+    with ExitStack() as holder:
+        pid = holder.enter_context(somebody(machine.database(), *statements))
+        with (
+            mock.patch.object(failed_writes, "_LOCK_WAIT_SECONDS", 0.05),
+            pytest.raises(StateLocked, match=rf"\(pid {pid}\) holds a lock on the state"),
+        ):
+            StateMachine.open(folder, CLUSTER)
+        with mock.patch("time.sleep", side_effect=lambda _: holder.close()):
+            StateMachine.open(folder, CLUSTER).close()
 
 
 async def test_a_master_reports_a_locked_state_and_continues_afterwards(tmp_path: Path) -> None:

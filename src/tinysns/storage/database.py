@@ -12,8 +12,9 @@ from pathlib import Path
 from msgspec import structs
 
 from tinysns.storage.disk import other_lockers, sync_folder
+from tinysns.storage.failed_writes import repair_failed_writes
 from tinysns.storage.ledger import Changes, Ledger
-from tinysns.storage.recovery import checked_log, log_of, note_copy_finished
+from tinysns.storage.recovery import checked_log, has_log, log_of, note_copy_finished
 from tinysns.storage.retention import Retention, Sweeper
 from tinysns.storage.schema import (
     FOREVER,
@@ -71,11 +72,11 @@ class Database:
         try:
             with translate_locks(path):
                 check_belongs(self.writer, cluster_id)
+                self.writer.execute("PRAGMA wal_autocheckpoint = 0")  # such a checkpoint hides its errors
                 complete_schema(self.writer)
                 _index_post_keys(self.writer, path)
                 self.writer.execute("PRAGMA journal_mode = WAL")
             self.writer.execute("PRAGMA synchronous = NORMAL")
-            self.writer.execute("PRAGMA wal_autocheckpoint = 0")
             self.writer.execute("PRAGMA secure_delete = OFF")  # some builds overwrite deleted data, which takes time
             self.writer.execute("PRAGMA cache_size = -32768")  # KiB
             self.sweeper = Sweeper(read_meta(self.writer, "swept_position"))
@@ -189,26 +190,43 @@ def _index_post_keys(database: sqlite3.Connection, path: Path) -> None:
     """Add the index to a state of an earlier release. A nearly full disk must not keep the master from starting."""
     if not lacks_post_keys(database):
         return
-    needed_bytes = room_for_post_keys(database) + _SPARE_BYTES
+    log_bytes = log_of(path).stat().st_size if has_log(path) else 0  # the checkpoint below also copies this log
+    needed_bytes = room_for_post_keys(database) + log_bytes + _SPARE_BYTES
     if needed_bytes > shutil.disk_usage(path).free:
         advice = f"free {needed_bytes >> 20} MiB on its disk, and restart this master"
         log.warning("%s has no room for an index of the posts, so pages cost more; %s", path, advice)
         return
     log.info("adding an index of the posts to %s; this takes some seconds for each million", path)
     add_post_keys(database)
+    _copy_or_close(database, path, "PASSIVE")  # later, writes would wait for this copy
+
+
+def _copy_or_close(database: sqlite3.Connection, path: Path, mode: str) -> None:
+    """Copy the write-ahead log to the database. If that fails, close the connection, and keep the log.
+
+    The last connection that closes would repeat the failed fsync and delete the log. A read-only one does neither.
+    """
+    with contextlib.closing(connect(path, read_only=True)) as last:
+        read_applied_index(last)  # a connection counts from its first read
+        try:
+            database.execute(f"PRAGMA wal_checkpoint({mode})").fetchone()
+        except sqlite3.Error:
+            database.close()
+            raise
 
 
 def remove_write_ahead_log(path: Path, free_bytes: int) -> None:
     """Move the write-ahead log of a closed database into it, if `free_bytes` suffice.
 
-    Raise sqlite3.Error or Unreadable.
+    Raise sqlite3.Error, OSError, StateLocked or Unreadable.
     """
+    repair_failed_writes(path)
     # The last connection moves the log when it closes, unless it is read-only.
     with checked_log(path), contextlib.closing(connect(path, read_only=True)) as database:
         ((size_bytes,),) = database.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
     if size_bytes - path.stat().st_size < free_bytes:
         with contextlib.closing(connect(path, read_only=False, busy_seconds=_TRUNCATE_WAIT_SECONDS)) as database:
-            database.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
+            _copy_or_close(database, path, "TRUNCATE")
 
 
 @contextlib.contextmanager

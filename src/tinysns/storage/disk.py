@@ -35,7 +35,7 @@ def sync_folder(path: Path) -> None:
 def replace_durably(path: Path, content: str) -> None:
     """Replace the content of a small file. After a crash, it has either the old content or the new one."""
     draft = path.with_name(path.name + ".new")
-    with _named(draft), draft.open("w", encoding="utf-8") as file:
+    with named_errors(draft), draft.open("w", encoding="utf-8") as file:
         file.write(content)
         file.flush()
         os.fsync(file.fileno())
@@ -46,14 +46,14 @@ def replace_durably(path: Path, content: str) -> None:
 def _sync(path: Path, flags: int) -> None:
     descriptor = os.open(path, flags)
     try:
-        with _named(path):
+        with named_errors(path):
             os.fsync(descriptor)
     finally:
         os.close(descriptor)
 
 
 @contextlib.contextmanager
-def _named(path: Path) -> Iterator[None]:
+def named_errors(path: Path) -> Iterator[None]:
     """Add the path to errors of system calls that get only a descriptor."""
     try:
         yield

@@ -57,7 +57,7 @@ def checked_log(database: Path) -> Iterator[None]:
 
     A connection that opens in the block uses that index, and does not read the log again.
     """
-    if not _has_log(database):
+    if not has_log(database):
         yield
         return
     # A connection that can write would copy the log when it closes, and delete it.
@@ -70,7 +70,7 @@ def checked_log(database: Path) -> Iterator[None]:
         yield
 
 
-def _has_log(database: Path) -> bool:
+def has_log(database: Path) -> bool:
     try:
         return log_of(database).stat().st_size > 0
     except FileNotFoundError:

@@ -104,7 +104,7 @@ fn write_again(file: &File) -> Result<()> {
     let size = file.metadata()?.len();
     let offsets = (0..size).step_by(PIECE);
     let pieces = offsets.clone().map(|at| read_piece(file, at, size)).collect::<Result<Vec<_>>>()?;
-    fadvise(file, 0, None, Advice::DontNeed)?; // the whole file: the kernel keeps a unit that a range only overlaps
+    fadvise(file, 0, None, Advice::DontNeed)?; // the whole file: the kernel can keep pages at the edges of a range
     for (at, piece) in offsets.zip(pieces) {
         file.write_all_at(&piece, at)?;
         file.sync_data()?;
