@@ -130,7 +130,7 @@ def test_a_checkpoint_after_a_failed_one_is_durable(
             read_applied_index(readers.enter_context(closing(connect(database, read_only=True))))
         synced = [partial(sync_file, log_of(database))] if failing_file == "sns.db" else []
         error = post_and_checkpoint(disk_at / "state", 50, *synced, disk.fail)
-        assert re.search("No space left|Input/output error|disk I/O error", error)
+        assert re.search("disk I/O error" if failing_file == "sns.db" else "No space left|Input/output error", error)
         disk.repair()
         if start == "on a full disk":
             remove_write_ahead_log(database, free_bytes=DISK_BYTES)

@@ -198,7 +198,7 @@ def _index_post_keys(database: sqlite3.Connection, path: Path) -> None:
         return
     log.info("adding an index of the posts to %s; this takes some seconds for each million", path)
     add_post_keys(database)
-    _copy_or_close(database, path, "PASSIVE")  # later, writes would wait for this copy
+    _copy_or_close(database, path, "PASSIVE")  # in a serving master, this copy would delay writes
 
 
 def _copy_or_close(database: sqlite3.Connection, path: Path, mode: str) -> None:

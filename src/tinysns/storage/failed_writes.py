@@ -70,8 +70,9 @@ def _repair_end(file: BinaryIO, end_bytes: int) -> None:
         for start in range(first - first % _MAX_UNIT_BYTES, size_bytes, _MAX_UNIT_BYTES):
             cached = os.pread(file.fileno(), _MAX_UNIT_BYTES, start)
             if cached != _read_from_disk(file, start):
+                # Write whole pages. To write a part of one, the kernel reads it from the disk, which can fail.
                 file.seek(start)
-                file.write(cached + bytes(-len(cached) % mmap.PAGESIZE))  # for a part of a page, the kernel must read
+                file.write(cached + bytes(-len(cached) % mmap.PAGESIZE))
                 file.truncate(size_bytes)
                 os.fsync(file.fileno())
 
