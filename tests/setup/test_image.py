@@ -11,6 +11,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -51,7 +52,9 @@ def podman(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyP
     (folder / "containers.conf").write_text(_SETTINGS)
     monkeypatch.setenv("CONTAINERS_CONF", str(folder / "containers.conf"))
     monkeypatch.setenv("TMPDIR", str(folder))  # a build that is killed leaves its files there
-    yield ("podman", f"--root={folder}/root", f"--runroot={folder}/run", f"--tmpdir={folder}/tmp")
+    # Podman refuses a runroot of over 50 characters. The path of a pytest folder can be longer.
+    with tempfile.TemporaryDirectory(prefix="tinysns-podman-", dir="/run", ignore_cleanup_errors=True) as runroot:
+        yield ("podman", f"--root={folder}/root", f"--runroot={runroot}", f"--tmpdir={folder}/tmp")
     shutil.rmtree(folder, ignore_errors=True)  # it has gigabytes
 
 
