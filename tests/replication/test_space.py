@@ -8,8 +8,10 @@ import shutil
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
+from raftnode import Disk
 
 from tests.replication.cluster import Cluster, Member, running
 from tests.storage.logs import Log
@@ -96,6 +98,27 @@ async def test_one_short_member_leaves_the_work_to_the_others_and_reports_its_sp
         with pytest.raises(NotServing, match="nearly full"):
             await short.write(6, 1, Post("ann", ("x",)))
         assert (await cluster.members[2].write(6, 1, Post("ann", ("x",)))).outcome is Outcome.DONE
+
+
+@pytest.mark.parametrize(
+    ("before", "inodes", "is_news"),
+    [(Disk.SCARCE, 1000, False), (Disk.SCARCE, 100, True), (Disk.STALLED, 1000, True)],
+    ids=["few bytes", "few inodes", "stalled"],
+)
+async def test_a_shortage_has_the_figure_of_the_measurement_that_found_it(
+    tmp_path: Path, free, caplog: pytest.LogCaptureFixture, before: int, inodes: int, is_news: bool
+) -> None:
+    """The native member also measures, and can be the first to find room."""
+    free["h1"] = 20 * MIB
+    async with running(tmp_path) as cluster:
+        problems = cluster.members[1].replica._problems
+        await until(lambda: problems.is_short, "the member is short of space")
+        problems.disk_changed(Mock(disk=before, stalled_seconds=1), Mock(free_bytes=15 * MIB, free_inodes=inodes))
+        assert ("(15 MiB" in caplog.text) == (before == Disk.SCARCE)
+        caplog.clear()
+        problems.disk_changed(Mock(disk=Disk.GOOD), Mock(free_bytes=400 * MIB, free_inodes=1000))
+        assert "(20 MiB" in problems.disk
+        assert (problems.disk in caplog.text) == is_news
 
 
 @pytest.mark.parametrize("size", [3, 4])

@@ -43,7 +43,8 @@ class Problems:
         self._node, self._changed = node, changed
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
-        self._fetching = self._lacks_space = False
+        self._fetching = False
+        self._shortage: DiskSpace | None = None  # the last measurement, if it has found too little space
         self._disk: int = Disk.GOOD
         self._contact: Problem | None = self._without_leader("has just started and has not found a leader yet")
         self._full_disk = of_folder(Code.DISK_FULL, "", settings.data)  # once, because a disk can hang later
@@ -93,7 +94,7 @@ class Problems:
     @property
     def is_short(self) -> bool:
         """Whether this master is short of disk space (disk_space.py)."""
-        return self._lacks_space or self._disk in (Disk.SCARCE, Disk.FULL)
+        return self._shortage is not None or self._disk in (Disk.SCARCE, Disk.FULL)
 
     @property
     def no_space(self) -> str:
@@ -135,18 +136,22 @@ class Problems:
 
     def disk_changed(self, health: Health, status: Status) -> None:
         """Update `disk` after the native member has reported a change."""
-        self._disk = health.disk
+        was_stalled, self._disk = self.disk_is_stalled, health.disk
         if health.disk == Disk.STALLED:
             stalled = DiskStalled(folder=str(self._settings.data), seconds=round(health.stalled_seconds, 1))
             if stalled.seconds:
                 log.warning(stalled)
             self.disk = f"{self._name}: a write to {stalled.folder} has not returned"
+        elif health.disk == Disk.GOOD and self._shortage is not None:  # only `measured` can end the shortage
+            had_other_cause = was_stalled or self._full_disk.code == Code.INODES_USED_UP
+            self._describe_space(self._shortage.free_bytes, status.free_inodes, is_news=had_other_cause)
         else:
             self._describe_space(status.free_bytes, status.free_inodes, is_news=True)
 
     def measured(self, space: DiskSpace, status: Status) -> None:
         """Update `disk` after a measurement of the free space."""
-        was_short, self._lacks_space = self.is_short, space.is_short
+        was_short = self.is_short
+        self._shortage = space if space.is_short else None
         if self._disk != Disk.STALLED:
             free_bytes = space.free_bytes if self._disk == Disk.GOOD else status.free_bytes
             self._describe_space(free_bytes, status.free_inodes, is_news=self.is_short != was_short)
