@@ -18,6 +18,7 @@ The tests use a real file system that fails on request (bad_disks.py), and need 
 4. A member that restarts after a failed fsync does not rely on the page cache.
 """
 
+import errno
 import os
 import re
 import signal
@@ -39,6 +40,7 @@ from tests.storage.logs import CLUSTER, Log
 from tinysns.local.ports import free_ports
 from tinysns.storage.database import remove_write_ahead_log
 from tinysns.storage.disk import sync_file
+from tinysns.storage.failed_writes import repair_failed_writes
 from tinysns.storage.recovery import log_of
 from tinysns.storage.schema import connect, read_applied_index
 from tinysns.storage.state import StateMachine
@@ -119,7 +121,24 @@ def assert_next_checkpoint_is_durable(disk: FailingDisk, database: Path, *betwee
         assert state.applied_index == durable_index
 
 
-@pytest.mark.parametrize("start", ["usual", "on a full disk", "beside a reader"])
+def assert_repair_survives_read_errors(database: Path) -> None:
+    """Fail the second read of each unit, which follows the drop of its cached pages."""
+    pread, units = os.pread, set()
+
+    def read_once(descriptor: int, size_bytes: int, start: int) -> bytes:
+        if (descriptor, start) in units:
+            raise OSError(errno.EIO, os.strerror(errno.EIO))
+        units.add((descriptor, start))
+        return pread(descriptor, size_bytes, start)
+
+    cached = hashes_of(database, log_of(database))
+    with mock.patch("os.pread", side_effect=read_once) as reads:
+        repair_failed_writes(database)
+    assert reads.call_count > len(units)
+    assert hashes_of(database, log_of(database)) == cached
+
+
+@pytest.mark.parametrize("start", ["usual", "on a full disk", "beside a reader", "with read errors"])
 @pytest.mark.parametrize("failing_file", ["sns.db-wal", "sns.db"])
 def test_a_checkpoint_after_a_failed_one_is_durable(
     tmp_path: Path, disk_at: Path, failing_file: str, start: str
@@ -134,6 +153,8 @@ def test_a_checkpoint_after_a_failed_one_is_durable(
         disk.repair()
         if start == "on a full disk":
             remove_write_ahead_log(database, free_bytes=DISK_BYTES)
+        elif start == "with read errors":
+            assert_repair_survives_read_errors(database)
         assert_next_checkpoint_is_durable(disk, database, readers.close)
 
 
@@ -151,7 +172,9 @@ def test_a_start_does_not_repeat_its_own_failed_checkpoint(tmp_path: Path, disk_
         database = large_database(disk_at / "state")
         with closing(connect(database, read_only=True)) as last, closing(connect(database, read_only=False)) as writer:
             read_applied_index(last)  # so that these commits stay in the write-ahead log
-            writer.executescript("DROP INDEX post_keys; CREATE TABLE growth AS SELECT randomblob(3000000)")
+            writer.execute("PRAGMA wal_autocheckpoint = 0")
+            # Over 1,000 pages: by default, the next commit would run a checkpoint that hides its errors.
+            writer.executescript("DROP INDEX post_keys; CREATE TABLE growth AS SELECT randomblob(5000000)")
         starts = {
             "on a full disk": partial(remove_write_ahead_log, database, free_bytes=DISK_BYTES),
             "with a new index": partial(StateMachine.open, disk_at / "state", CLUSTER),
@@ -162,6 +185,7 @@ def test_a_start_does_not_repeat_its_own_failed_checkpoint(tmp_path: Path, disk_
             pytest.raises((OSError, sqlite3.Error), match="disk I/O error"),
         ):
             starts[start]()
+        assert log_of(database).exists(), "SQLite deletes it after a repeated checkpoint"
         assert_next_checkpoint_is_durable(disk, database)
 
 
