@@ -122,7 +122,7 @@ def assert_next_checkpoint_is_durable(disk: FailingDisk, database: Path, *betwee
 
 
 def assert_repair_survives_read_errors(database: Path) -> None:
-    """Fail the second read of each unit, which follows the drop of its cached pages."""
+    """The repair reads each unit of a file from the page cache, and again from the disk. Fail the second read."""
     pread, units = os.pread, set()
 
     def read_once(descriptor: int, size_bytes: int, start: int) -> bytes:
@@ -185,7 +185,7 @@ def test_a_start_does_not_repeat_its_own_failed_checkpoint(tmp_path: Path, disk_
             pytest.raises((OSError, sqlite3.Error), match="disk I/O error"),
         ):
             starts[start]()
-        assert log_of(database).exists(), "SQLite deletes it after a repeated checkpoint"
+        assert log_of(database).exists(), "SQLite deletes the write-ahead log after a repeated checkpoint"
         assert_next_checkpoint_is_durable(disk, database)
 
 

@@ -105,7 +105,7 @@ async def test_one_short_member_leaves_the_work_to_the_others_and_reports_its_sp
     [(Disk.SCARCE, 1000, False), (Disk.SCARCE, 100, True), (Disk.STALLED, 1000, True)],
     ids=["few bytes", "few inodes", "stalled"],
 )
-async def test_a_shortage_has_the_figure_of_the_measurement_that_found_it(
+async def test_a_shortage_is_never_reported_with_ample_free_space(
     tmp_path: Path, free, caplog: pytest.LogCaptureFixture, before: int, inodes: int, is_news: bool
 ) -> None:
     """The native member also measures, and can be the first to find room."""
