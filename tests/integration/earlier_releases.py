@@ -9,9 +9,16 @@ import pytest
 
 from tests import pythons
 
-COMMITS = {"0.2.0": "c9334e7", "0.3.0": "909b368e", "0.4.0": "58319429", "0.5.0": "518d9cc1", "0.6.0": "80bfb6b1"}
+COMMITS = {
+    "0.2.0": "c9334e7",
+    "0.3.0": "909b368e",
+    "0.4.0": "58319429",
+    "0.5.0": "518d9cc1",
+    "0.6.0": "80bfb6b1",
+    "0.7.0": "197c15ee",
+}
 # An upgrade from these needs no stop: see OLDEST_NEIGHBOUR in describe_host.py.
-NEIGHBOURS = ("0.3.0", "0.4.0", "0.5.0", "0.6.0")
+NEIGHBOURS = ("0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")
 _FILTER = {"filter": "data"} if hasattr(tarfile, "data_filter") else {}  # from Python 3.11.4 on
 
 

@@ -30,6 +30,7 @@ LEVELS = {
     "0.4.0": levels.ONE_LIMIT,
     "0.5.0": levels.ALL_NUMBERED,
     "0.6.0": levels.ALL_NUMBERED,
+    "0.7.0": levels.ALL_NUMBERED,
 }
 
 

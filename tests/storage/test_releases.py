@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import sqlite3
 from contextlib import closing
 from pathlib import Path
 from unittest.mock import Mock
@@ -35,6 +36,19 @@ def test_a_state_of_an_earlier_release_opens_twice(release: str, host: str, tmp_
     assert found[0][0] > 0
     if unapplied := releases.details(release).unapplied.get(host):
         assert found[0][0] == unapplied[0], "a cluster with this data must apply the rest of the log"
+
+
+@pytest.mark.parametrize("release", [one for one in releases.RELEASES if releases.details(one).post_keys])
+def test_a_state_of_an_earlier_release_keeps_or_gets_its_index_of_posts(release: str, tmp_path: Path) -> None:
+    releases.unpack(release, tmp_path)
+    for host, has_index in releases.details(release).post_keys.items():
+        data = tmp_path / host / "data"
+        copy = shutil.copytree(data / "state", tmp_path / host / "copy")  # SQLite would change the files
+        with closing(sqlite3.connect(database_in_force(copy))) as database:
+            assert lacks_post_keys(database) != has_index, host
+        StateMachine.open(data / "state", json.loads((data / "cluster.json").read_text())["cluster_id"]).close()
+        with closing(sqlite3.connect(database_in_force(data / "state"))) as database:
+            assert not lacks_post_keys(database), host
 
 
 def test_a_state_gets_its_index_of_posts_only_if_the_disk_has_room(

@@ -15,6 +15,7 @@ Some releases have two clusters. From 0.3.0 on, each has a reader (h4) and delet
     0.6.0           the format of 0.5.0, without log files that are kept for reuse
     0.6.0-copying   as 0.5.0-commands, with an unfinished checkpoint on h1, a client.toml, and a failed start
     0.7.0           an index of the posts
+    0.7.0-unindexed as 0.6.0-copying, with the index of the posts on every host except h4
 
 record.py writes the files of a new release.
 """
@@ -32,7 +33,7 @@ from tinysns.client import Listing, TimelinePost
 
 RELEASES = (
     *("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys"),
-    *("0.5.0", "0.5.0-commands", "0.6.0", "0.6.0-copying", "0.7.0"),
+    *("0.5.0", "0.5.0-commands", "0.6.0", "0.6.0-copying", "0.7.0", "0.7.0-unindexed"),
 )
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
@@ -95,6 +96,7 @@ class Details:
     copying: dict[str, int] = field(default_factory=dict)  # by host: the index of its unfinished checkpoint
     client_toml: str = ""  # with FOLDER for that of the cluster, and ROUTERS for its routers
     failed_start: dict[str, str] = field(default_factory=dict)  # the texts of the files, by name
+    post_keys: dict[str, bool] = field(default_factory=dict)  # by host: whether its state has the index of the posts
 
 
 def readers(release: str) -> int:
