@@ -142,7 +142,7 @@ bench-mix: setup  ## benchmark a local cluster with a usual mix of calls, up to 
 bench-crowd: setup  ## benchmark a local cluster with 10,000 clients and a large graph (BENCH="--quick --only many")
 	$(VENV)/python -m bench crowd $(BENCH)
 
-bench-scale: setup  ## measure what 1, 2 and 4 readers serve, and what readers cost the leader (BENCH="--quick")
+bench-scale: setup  ## measure read throughput with 0, 1 and 2 read replicas (BENCH="--against COMMIT --quick")
 	$(VENV)/python -m bench scale $(BENCH)
 
 bench-slow: setup-peers  ## measure slow masters, slow lines and lasting faults (BENCH="--only leader --against COMMIT")

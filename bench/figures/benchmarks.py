@@ -68,7 +68,7 @@ def _crowd_table(result: Result, names: Sequence[str]) -> str:
 
 def scale(result: Result) -> Iterator[Block]:
     found = result.results
-    chart = f"![Deliveries and pages per second, by the number of readers]({_CHART})"
+    chart = f"![Deliveries and pages per second, by the number of read replicas]({_CHART})"
     text = paragraphs(result.stamp.heading, scale_table.method(found), chart, _sizing(found))
     shutil.copyfile(result.file.with_suffix(".svg"), FIGURES.with_name(_CHART))
     yield Block(FIGURES, "scale", text)
@@ -81,19 +81,19 @@ def _sizing(found: Results) -> str:
     most = max(by_readers)
     post = {role: float(f"{ms:.2g}") for role, ms in by_readers[most].parts.items()}
     costs = (
-        ("a delivery", f"{delivery:g}", "one reader"),
-        ("a page", f"{page:g}", "one reader"),
-        ("a single post", f"{post['reader']:g}", "every reader"),
+        ("a delivery", f"{delivery:g}", "one master"),
+        ("a page", f"{page:g}", "one master"),
+        ("a single post", f"{post['reader']:g}", "every read replica"),
         ("a single post", f"{post['standby']:g}", "every standby"),
-        ("a single post", f"{post['leader']:g}", f"the leader of {most} readers; {by_readers[0].p50:.2g} without any"),
+        ("a single post", f"{post['leader']:g}", f"the leader of {most} replicas; {by_readers[0].p50:.2g} without any"),
     )
-    deliveries, pages, posts = round(2 * delivery, 2), round(page / 2, 2), round(post["reader"] / 10, 2)
+    deliveries, pages, posts = round(2 * delivery, 2), round(page / 2, 2), round(post["standby"] / 10, 2)
     readers = math.ceil((deliveries + pages) / (0.5 - posts))
     return paragraphs(
         table(("work", "CPU without a limit, ms", "on"), costs),
         "For example, your users cause 2,000 deliveries, 500 pages and 100 posts a second:",
         f"1. Deliveries take {deliveries:g} cores, and pages {pages:g}.\n"
-        f"2. Posts take {posts:g} cores of each reader. Of half a core, {0.5 - posts:g} remain.\n"
-        f"3. For {deliveries + pages:g} cores, you need {readers} readers, and one for failures."
-        f" With three voters, that makes {readers + 4} hosts.",
+        f"2. Posts take {posts:g} cores of each standby or replica. Of half a core, {0.5 - posts:g} remain.\n"
+        f"3. For {deliveries + pages:g} cores, you need {readers} of these."
+        f" With the leader and one host for failures, that makes {readers + 2} hosts.",
     )

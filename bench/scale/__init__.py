@@ -1,1 +1,1 @@
-"""`make bench-scale`: measures how reads grow with readers, and what readers cost the leader."""
+"""`make bench-scale`: measures how read throughput grows with hosts, and what read replicas cost the leader."""

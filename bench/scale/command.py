@@ -1,8 +1,8 @@
 """Runs the measurements, prints their tables, and writes build/bench/scale.json and scale.svg."""
 
-import itertools
 import shutil
 import time
+from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,7 +11,7 @@ import click
 from bench import checkout, scratch
 from bench.crowd import graph
 from bench.crowd.sizes import Sizes
-from bench.results import Results, entries, number
+from bench.results import Measure, Results, entries, number
 from bench.scale import measures
 from bench.scale.measures import QUICK, Plan
 from bench.scale.quotas import find_quotas
@@ -31,9 +31,17 @@ from chaos.command import output_option
 )
 @click.option("--clients", type=click.IntRange(1), metavar="N", help=f"Connect N clients.  [default: {Plan().clients}]")
 @click.option("--no-cgroups", is_flag=True, help="Compute the rates from CPU times, even if cgroups are available.")
+@click.option(
+    "--against", metavar="COMMIT", help="Also measure the web workers with this commit's servers and library."
+)
+@click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Measure each rate this often.")
 @output_option("build/bench", "Keep the results, the graph and the clusters' data in this folder.", file_okay=False)
-def command(quick: bool, cores: float, clients: int | None, no_cgroups: bool, output: Path) -> None:
-    """Measure what 1, 2 and 4 readers serve, and what 8 readers cost the leader, on 127.0.0.1.
+def command(
+    quick: bool, cores: float, clients: int | None, no_cgroups: bool, against: str | None, rounds: int, output: Path
+) -> None:
+    """Measure the read throughput of four voters with 0, 1 and 2 read replicas, and what 8 replicas cost the leader.
+
+    The clients are a few web workers, and then a crowd with open timelines. All run on 127.0.0.1.
 
     Each master gets the same small share of a core, as if it had a slow host of its own. This needs root, or a cgroup
     with the CPU controller that you own. Otherwise, the rates are computed from CPU times.
@@ -41,19 +49,30 @@ def command(quick: bool, cores: float, clients: int | None, no_cgroups: bool, ou
     Exit status: 4 the run could not start or finish.
     """
     plan = QUICK if quick else Plan()
-    plan = replace(plan, cores=cores, clients=clients or plan.clients)
+    plan = replace(plan, cores=cores, clients=clients or plan.clients, rounds=rounds)
     folder, began = output.resolve() / "scale", time.monotonic()
     scratch.allow_descriptors()
     quotas = None if no_cgroups else find_quotas()
     sizes = Sizes(crowd=plan.clients, many_clients=0, course_clients=0)
-    backup = graph.cached(checkout.ours(), output.resolve() / "graphs", plan.users, sizes)
+    sources = [checkout.ours(), *([checkout.against(against, click.echo)] if against else [])]
+    backups = {one.label: graph.cached(one, output.resolve() / "graphs", plan.users, sizes) for one in sources}
     scratch.start_empty(folder)
-    found = []
-    posts = (measures.post_cpu_ms(plan, folder / f"posts-{readers}", readers) for readers in (0, plan.many_readers))
-    for one in itertools.chain(measures.reads(plan, folder / "reads", backup, quotas), posts):
-        found.append(one)
-        click.echo(f"{time.monotonic() - began:4.0f} s  {one.name}: {number(one.values[0])} {one.unit}")
+    found: dict[str, list[Measure]] = {"ours": [], "theirs": []}
+
+    def record(label: str, measured: Iterable[Measure]) -> None:
+        for one in measured:
+            found[label].append(one)
+            click.echo(f"{time.monotonic() - began:4.0f} s  {label}: {one.name}: {number(one.values[0])} {one.unit}")
+
+    for turn in range(rounds):
+        for source in checkout.in_turns(sources, turn):
+            label = source.label
+            record(label, measures.of_workers(plan, source, folder / f"{label}-{turn}", backups[label], quotas))
+    record("ours", measures.of_crowd(plan, folder / "crowd", backups["ours"], quotas))
+    record("ours", (measures.post_cpu_ms(plan, folder / f"posts-{n}", n) for n in (0, plan.many_readers)))
     shutil.rmtree(folder)
-    results = Results(entries(found), {"cores": plan.cores, "is_limited": quotas is not None, "clients": plan.clients})
+    settings = {"cores": plan.cores, "is_limited": quotas is not None, "clients": plan.clients}
+    commit = sources[1].commit if against else ""
+    results = Results(entries(found["ours"]), settings, commit=commit, theirs=entries(found["theirs"]))
     publish(results, output / "scale.json", markdown(results))
     draw(results, output / "scale.svg")

@@ -1,45 +1,51 @@
-"""The two measurements: what readers serve under a full load, and what a post costs each role.
+"""Measure the read throughput of a cluster by its number of read replicas, and what a post costs each role.
 
-Terms. A *reader* is a master without a vote. A *load* keeps all readers busy with one kind of work: deliveries, each
-of one post to one timeline, or pages. A *quota* limits a master to a share of a core, as if it had a slow host.
-
-Invariant. During a load, every timeline is on a reader, and no client is connecting.
-
-Steps of `reads`.
-
-1. Start the cluster with the most readers, and open all timelines.
-2. Kill readers until the next number of the plan remains, and wait until the invariant holds.
-3. Warm up, and run each load under the quotas. Continue with step 2.
-4. Run each load without quotas, because a throttled process needs more CPU time for the same work.
+A *load* saturates the cluster with one kind of work: pages, or deliveries of one post to one timeline. A *quota* limits
+a master to a share of a core, as if it had a slow host. Each cluster starts with the most replicas, which are then
+killed one by one. Warm-ups run under the quotas too, because clients and routers balance by load.
 """
 
 import itertools
 import random
 import statistics
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import nullcontext
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 from bench import accounting, checkout
+from bench.checkout import Checkout
 from bench.clients import LibraryCrowd
 from bench.crowd import audience, costs
 from bench.crowd.cluster import CrowdCluster
 from bench.crowd.graph import STAR
 from bench.results import Measure, single
 from bench.scale.quotas import Quotas
+from bench.scale.workers import CALLERS, Threads, Workers
 from bench.writers import LibraryWriter, posting, watch_posts
 from chaos.errors import CannotRun
 from chaos.measures.percentiles import summarise
 from chaos.traffic.helpers import Helper
-from chaos.waiting import NotYet, complete, retry
+from chaos.waiting import complete
 from tinysns.client import Limits
-from tinysns.client._links.homes import LINKS
+from tinysns.domain import pace
 
-VOTERS = 3
+VOTERS = 4
+FEW_WORKERS = "pages of 8 clients"
+MANY_WORKERS = "pages of 32 clients"
+SLOW_STANDBY = "pages of 8 clients, one standby at half speed"
+WORKERS: Mapping[str, Callable[..., Workers]] = {
+    FEW_WORKERS: partial(Workers, clients=8),
+    "pages of one Client": partial(Workers, clients=1),
+    "pages of one BlockingClient": Threads,
+    MANY_WORKERS: partial(Workers, clients=32),
+}
+# A delivery costs the clients more than the master, so with the full quota the load generator would be the bottleneck.
+DELIVERY_QUOTA_SHARE = 0.4
 _POSTS_PER_SECOND = 100  # so few that each is a log entry of its own, which is the most expensive case
-_WAIT_SECONDS = 120.0
+_WAIT_SECONDS = 180.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,79 +53,142 @@ class Plan:
     clients: int = 1_000
     users: int = 20_000
     cores: float = 0.2  # of each master; all of them and the clients must fit on the machine
-    seconds: float = 10.0  # of each measurement
-    readers: tuple[int, ...] = (4, 2, 1)  # falling: readers are killed in between
+    seconds: float = 8.0  # of each measurement
+    warm_up_seconds: float = 6.0
+    rounds: int = 1
+    readers: tuple[int, ...] = (2, 1, 0)  # falling: replicas are killed in between
     many_readers: int = 8
 
 
-QUICK = Plan(clients=60, users=500, seconds=2.0, readers=(2, 1), many_readers=2)
+QUICK = Plan(clients=60, users=500, seconds=2.0, warm_up_seconds=2.0, readers=(1, 0), many_readers=2)
 
 
 @dataclass(frozen=True, slots=True)
 class _Load:
     name: str
-    run: Callable[[], list[float]]  # returns the seconds of each call
-    served_per_call: int  # deliveries or pages
+    generator: Helper[object]
+    run: Callable[[float], list[float]]  # takes a duration, and returns the latency of each call
+    served_per_call: int = 1  # deliveries or pages
 
 
 class PagingCrowd(LibraryCrowd):
-    """Library clients that have a timeline open, and also read pages. They choose their readers themselves."""
+    """Library clients that have a timeline open, and also read pages."""
 
     _LIMITS = Limits(connect_seconds=60.0, deadline_seconds=60.0, try_seconds=2.0)  # the masters are slow on purpose
 
-    async def count_connecting(self) -> int:
-        """Count the clients that have not opened all their links yet. Opening them would distort a measurement."""
-        return sum(len(client.connected) < LINKS for client in self._clients)
+    async def count_unsettled(self) -> int:
+        """Count the clients that have yet to open a link or to move a timeline, which would distort a measurement."""
+        return sum(
+            not set(client._pool.wanted()) <= set(client.connected) or bool(client._pool.mover._misplaced())
+            for client in self._clients
+        )
 
-    async def read_pages(self, callers: int, seconds: float) -> list[float]:
-        """Keep so many calls in flight, each by a random client. Return the seconds of each call. Raises Lost."""
+    async def read_pages(self, seconds: float) -> list[float]:
+        """Make each call with a random client, and return the latencies. Raises Lost."""
         pages, numbers = costs.Pages(20), itertools.count()
         return await costs.keep_calling(
-            lambda n: pages.read(random.choice(self._clients), n), numbers, callers, seconds
+            lambda n: pages.read(random.choice(self._clients), n), numbers, CALLERS, seconds
         )
 
 
-def reads(plan: Plan, folder: Path, backup: Path, quotas: Quotas | None) -> Iterator[Measure]:
-    """Yield the rates as "LOAD/READERS", and the costs without a quota as "LOAD_cpu_ms". Raises CannotRun."""
-    cluster = CrowdCluster(checkout.ours(), folder, VOTERS, backup, readers=plan.readers[0])
+class _Stage:
+    """A cluster that keeps only so many `readers`."""
+
+    def __init__(self, plan: Plan, cluster: CrowdCluster, readers: int, quotas: Quotas | None) -> None:
+        self._plan, self._local, self._quotas = plan, cluster.local, quotas
+        self._readers = self._local.readers[:readers]
+        for name in self._local.readers[readers:]:
+            self._local.kill_host(name)
+        self._pids = {name: self._local.master_pid(name) for name in (*self._local.voters, *self._readers)}
+
+    def cores(self, share: float = 1.0) -> dict[str, float]:
+        """Return the same quota for each master, by host."""
+        return dict.fromkeys(self._pids, share * self._plan.cores)
+
+    def leader(self) -> str:
+        statuses = (complete(self._local.master_status(name)) for name in self._local.voters)
+        if leader := next((status.name for status in statuses if status and status.leader == status.node), ""):
+            return leader
+        raise CannotRun(f"no master leads; see the logs in {self._local.folder}")
+
+    @contextmanager
+    def limiting(self, cores: Mapping[str, float]) -> Iterator[None]:
+        with ExitStack() as stack:
+            for name, quota in cores.items():
+                if self._quotas:
+                    stack.enter_context(self._quotas.limiting([self._pids[name]], quota))
+            yield
+
+    def measure(self, load: _Load, cores: Mapping[str, float]) -> Measure:
+        """Return the throughput of a load as "LOAD/READERS"."""
+        with self.limiting(cores):
+            load.run(self._plan.warm_up_seconds)
+            generator = {load.generator.name: load.generator.process.pid}
+            with accounting.watching(self._pids) as span, accounting.watching(generator) as of_generator:
+                latencies = load.run(self._plan.seconds)
+        served = load.served_per_call * len(latencies)
+        cpu_ms = span.cpu_ms_per(served)
+        # Without quotas, compute the rate at which the busiest master would use up its share.
+        computed = min(1000 * cores[name] / ms for name, ms in cpu_ms.items())
+        parts = {
+            "p99 s": summarise(latencies).p99,
+            "masters ms": sum(cpu_ms.values()),
+            "readers ms": sum(cpu_ms[name] for name in self._readers),
+            "leader ms": cpu_ms[self.leader()],
+            "quota used": span.cpu_percent / 100 / sum(cores.values()),
+            "generator cores": of_generator.cpu_percent / 100,
+        }
+        per_second = served / span.seconds if self._quotas else computed
+        return single(f"{load.name}/{len(self._readers)}", per_second, "1/s", parts)
+
+
+def of_workers(plan: Plan, source: Checkout, folder: Path, backup: Path, quotas: Quotas | None) -> Iterator[Measure]:
+    """Yield the page throughput of each shape of WORKERS, and of SLOW_STANDBY. Raises CannotRun."""
+    cluster = CrowdCluster(source, folder, VOTERS, backup, readers=plan.readers[0])
     local = cluster.local
-    create = partial(PagingCrowd, local.client_routers, local.ca)
+
+    def measure(name: str, create: Callable[..., Workers], cores: Mapping[str, float]) -> Measure:
+        with source.library(), Helper("the workers", partial(create, local.client_routers, local.ca)) as workers:
+            workers.call(Workers.connect)
+            return stage.measure(_Load(name, workers, lambda seconds: workers.call(Workers.read_pages, seconds)), cores)
+
+    with cluster.running():
+        for readers in plan.readers:
+            stage = _Stage(plan, cluster, readers, quotas)
+            for name, create in WORKERS.items():
+                yield measure(name, create, stage.cores())
+        standby = min(set(local.voters) - {stage.leader()})
+        yield measure(SLOW_STANDBY, WORKERS[FEW_WORKERS], stage.cores() | {standby: plan.cores / 2})
+
+
+def of_crowd(plan: Plan, folder: Path, backup: Path, quotas: Quotas | None) -> Iterator[Measure]:
+    """Yield the throughput of a crowd with open timelines, and the costs as "LOAD_cpu_ms". Raises CannotRun."""
+    cluster = CrowdCluster(checkout.ours(), folder, VOTERS, backup, readers=plan.readers[0])
+    create = partial(PagingCrowd, cluster.local.client_routers, cluster.local.ca)
     with cluster.running(), audience.of_cluster(cluster, create, plan.clients, _WAIT_SECONDS) as clients:
         crowd = clients.helper
-        for count in plan.readers:
-            readers = local.readers[:count]
-            for name in local.readers[count:]:
-                local.kill_host(name)
-            leader = _settle(cluster, crowd, readers, plan.clients)
-            pids = {name: local.master_pid(name) for name in (*local.voters, *readers)}
-            callers = costs.CALLERS * count
-            loads = (
-                _Load("deliveries", partial(clients.deliver, plan.seconds), plan.clients),
-                _Load("pages", partial(crowd.call, PagingCrowd.read_pages, callers, plan.seconds), 1),
-            )
-            clients.next_post_seconds()  # this call and the next warm up
-            crowd.call(PagingCrowd.read_pages, callers, plan.seconds / 10)
-            for load in loads:
-                yield _measure(load, plan, quotas, pids, leader, readers)
-        for load in loads:
-            unlimited = _measure(load, plan, None, pids, leader, readers)
-            yield Measure(f"{load.name}_cpu_ms", "ms", unlimited.parts["readers ms"])
+        deliveries = _Load("deliveries", crowd, clients.deliver, plan.clients)
+        pages = _Load("pages", crowd, lambda seconds: crowd.call(PagingCrowd.read_pages, seconds))
+        for readers in plan.readers:
+            stage = _Stage(plan, cluster, readers, quotas)
+            with stage.limiting(stage.cores(DELIVERY_QUOTA_SHARE)):
+                _settle(plan, clients, folder)
+            for _ in range(plan.rounds):
+                yield stage.measure(deliveries, stage.cores(DELIVERY_QUOTA_SHARE))
+                yield stage.measure(pages, stage.cores())
+        stage = _Stage(plan, cluster, plan.readers[-1], None)  # a throttled process needs more CPU time
+        for load in (deliveries, pages):
+            yield Measure(f"{load.name}_cpu_ms", "ms", stage.measure(load, stage.cores()).parts["masters ms"])
 
 
-def _measure(
-    load: _Load, plan: Plan, quotas: Quotas | None, pids: Mapping[str, int], leader: str, readers: Sequence[str]
-) -> Measure:
-    """Run a load, and return its rate. `pids`: of all masters, by host."""
-    limits = quotas.limiting(pids.values(), plan.cores) if quotas else nullcontext()
-    with limits, accounting.watching(pids) as span:
-        waits = load.run()
-    served = load.served_per_call * len(waits)
-    cpu_ms = span.cpu_ms_per(served)
-    # Without quotas, compute the rate at which the busiest master would use up its share.
-    per_second = served / span.seconds if quotas else 1000 * plan.cores / max(cpu_ms.values())
-    of_readers = sum(cpu_ms[name] for name in readers)
-    parts = {"p99 s": summarise(waits).p99, "readers ms": of_readers, "leader ms": cpu_ms[leader]}
-    return single(f"{load.name}/{len(readers)}", per_second, "1/s", parts)
+def _settle(plan: Plan, clients: audience.Audience[PagingCrowd], folder: Path) -> None:
+    """Deliver posts until the routers have reacted to that load (router/spillover.py), and all clients have moved."""
+    clients.deliver(2.5 * pace.crowd_seconds(plan.clients) + plan.warm_up_seconds)
+    deadline = time.monotonic() + _WAIT_SECONDS
+    while unsettled := clients.helper.call(PagingCrowd.count_unsettled):
+        if time.monotonic() > deadline:
+            raise CannotRun(f"{unsettled} clients still move after {_WAIT_SECONDS:g} s; see the logs in {folder}")
+        clients.deliver(plan.warm_up_seconds)
 
 
 def post_cpu_ms(plan: Plan, folder: Path, readers: int) -> Measure:
@@ -137,21 +206,3 @@ def post_cpu_ms(plan: Plan, folder: Path, readers: int) -> Measure:
     cpu_ms = span.cpu_ms_per(len(posted.acknowledged_in(span)))
     parts = {role: statistics.mean(cpu_ms[name] for name in names) for role, names in roles.items() if names}
     return single(f"post/{readers}", parts["leader"], "ms", parts)
-
-
-def _settle(cluster: CrowdCluster, crowd: Helper[PagingCrowd], readers: list[str], clients: int) -> str:
-    """Wait until all timelines are on these readers, and no client opens a link. Return the name of the leader."""
-
-    def settled() -> str:
-        statuses = {name: complete(cluster.local.master_status(name)) for name in (*cluster.local.voters, *readers)}
-        timelines = {name: status.open_streams for name, status in statuses.items() if status}
-        leader = next((name for name, status in statuses.items() if status and status.leader == status.node), "")
-        connecting = crowd.call(PagingCrowd.count_connecting)
-        if sum(timelines.get(name, 0) for name in readers) != clients or connecting or not leader:
-            raise NotYet(f"the timelines are at {timelines}, and {connecting} clients lack a link")
-        return leader
-
-    try:
-        return retry(settled, _WAIT_SECONDS)
-    except NotYet as e:
-        raise CannotRun(f"the clients have not settled {e}; see the logs in {cluster.local.folder}") from e

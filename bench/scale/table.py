@@ -3,11 +3,12 @@
 from pathlib import Path
 
 from bench.results import Entry, Results
+from bench.scale.measures import DELIVERY_QUOTA_SHARE, FEW_WORKERS, MANY_WORKERS, SLOW_STANDBY, VOTERS, WORKERS
+from bench.scale.workers import CALLERS
 from bench.tables import paragraphs, table
-from chaos.report.plots import COLOURS, new_figure
+from chaos.report.plots import new_figure
 
 LOADS = ("deliveries", "pages")
-_LIMIT_SECONDS = 3.0
 
 
 def by_readers(results: Results, name: str) -> dict[int, Entry]:
@@ -18,42 +19,74 @@ def by_readers(results: Results, name: str) -> dict[int, Entry]:
 
 def method(results: Results) -> str:
     cores = results.settings["cores"]
-    limit = f"A cgroup limits each master to {cores:g} cores."
+    quota = f"{cores:g} cores for pages, and {DELIVERY_QUOTA_SHARE * cores:g} for deliveries"
+    limit = f"A cgroup limits each master to {quota}."
     if not results.settings["is_limited"]:
-        limit = f"Without cgroups, rates are computed from CPU times, for masters with {cores:g} cores each."
-    return f"{limit} {results.settings['clients']:,} clients are connected."
+        limit = (
+            f"Without cgroups, rates are computed from the CPU time of the busiest master, as if it had {quota}."
+            " They are too low wherever the unlimited replicas keep up, because the voters then stay idle."
+        )
+    crowd = f"Only the crowd of {results.settings['clients']:,} clients has open timelines."
+    return f"{limit} {CALLERS} callers read the pages.\n{crowd}"
 
 
 def markdown(results: Results) -> str:
-    rows, posts = [], []
-    for load in LOADS:
-        for readers, one in by_readers(results, load).items():
-            factor = f"{one.p50 / results.measures[f'{load}/1'].p50:.2f}x"
-            wait = f"{one.parts['p99 s']:.2f}{' (over the limit)' if one.parts['p99 s'] > _LIMIT_SECONDS else ''}"
-            costs = f"{one.parts['readers ms']:.3f}", f"{one.parts['leader ms']:.3f}"
-            rows.append([load, str(readers), f"{one.p50:,.0f}", factor, wait, *costs])
-    for readers, one in by_readers(results, "post").items():
-        factor = f"{one.p50 / results.measures['post/0'].p50:.2f}x"
-        others = (f"{one.parts[role]:.2f}" if role in one.parts else "" for role in ("standby", "reader"))
-        posts.append(["single posts", str(readers), f"{one.p50:.2f}", factor, *others])
-    of_reads = ("load", "readers", "per second", "against 1 reader", "p99, s", "readers' CPU, ms", "leader's CPU, ms")
-    of_posts = ("CPU for a post", "readers", "leader, ms", "against no reader", "a standby, ms", "a reader, ms")
     delivery, page = (results.measures[f"{load}_cpu_ms"].p50 for load in LOADS)
     return paragraphs(
-        f"{method(results)} The latency limit is {_LIMIT_SECONDS:g} s.",
-        table(of_reads, rows, numeric=True),
-        f"Without a limit, a delivery costs a reader {delivery:.3f} ms of CPU time, and a page {page:.3f} ms.",
-        table(of_posts, posts, numeric=True),
+        method(results),
+        _throughput(results),
+        f"Without a limit, a delivery costs the masters {delivery:.3f} ms of CPU time, and a page {page:.3f} ms.",
+        _posts(results),
     )
 
 
+def _throughput(results: Results) -> str:
+    unit = (results.theirs or results.measures)[f"{MANY_WORKERS}/0"].p50
+    rows = []
+    for load in (*WORKERS, SLOW_STANDBY, *LOADS):
+        found = by_readers(results, load)
+        for readers, one in found.items():
+            theirs = results.theirs.get(f"{load}/{readers}")
+            cells = {
+                "load": f"{load} of the crowd" if load in LOADS else load,
+                "replicas": str(readers),
+                "per second (range; runs)": f"{one.p50:,.0f} ({one.min:,.0f} to {one.max:,.0f}; {one.runs})",
+                "units": "" if load in LOADS else f"{one.p50 / unit:.2f}",
+                "against one host fewer": f"{one.p50 / found[readers - 1].p50:.2f}x" if readers else "",
+                "p99, s": f"{one.parts['p99 s']:.2f}",
+                "masters' CPU, ms": f"{one.parts['masters ms']:.2f}",
+                "quotas used": f"{one.parts['quota used']:.0%}",
+                "load generator, cores": f"{one.parts['generator cores']:.2f}",
+            }
+            if results.commit:
+                cells["theirs, units"] = f"{theirs.p50 / unit:.2f}" if theirs else ""
+            rows.append(cells)
+    return paragraphs(
+        table([*rows[0]], ([*cells.values()] for cells in rows), numeric=True),
+        f"A unit is {unit:,.0f} a second: {MANY_WORKERS} without a replica, in {results.commit[:12] or 'this run'}.",
+    )
+
+
+def _posts(results: Results) -> str:
+    rows = []
+    for readers, one in by_readers(results, "post").items():
+        factor = f"{one.p50 / results.measures['post/0'].p50:.2f}x"
+        others = (f"{one.parts[role]:.2f}" if role in one.parts else "" for role in ("standby", "reader"))
+        rows.append(["single posts", str(readers), f"{one.p50:.2f}", factor, *others])
+    headings = ("CPU for a post", "replicas", "leader, ms", "against no replica", "a standby, ms", "a replica, ms")
+    return table(headings, rows, numeric=True)
+
+
 def draw(results: Results, file: Path) -> None:
-    figure, cores = new_figure(8, 2.8), results.settings["cores"]
-    for axes, load in zip(figure.subplots(1, 2), LOADS, strict=True):
-        counts, rates = zip(*((readers, one.p50) for readers, one in by_readers(results, load).items()), strict=True)
-        bars = axes.bar(counts, rates, width=0.6, color=COLOURS["router"])
-        axes.bar_label(bars, [f"{rate:,.0f}" for rate in rates], label_type="center", color="white")
-        axes.plot(counts, [rates[0] * n for n in counts], "--", color="grey", label="in proportion to the readers")
-        axes.set(title=f"{load} per second", xticks=counts, xlabel=f"readers with {cores:g} cores each")
-        axes.legend(frameon=False, loc="upper left")
+    figure, crowd = new_figure(8, 2.8), f"{results.settings['clients']:,} clients"
+    lines = {"deliveries": {crowd: "deliveries"}, "pages": {crowd: "pages", "8 clients": FEW_WORKERS}}
+    for axes, (title, loads) in zip(figure.subplots(1, 2), lines.items(), strict=True):
+        for label, load in loads.items():
+            rates = {readers: one.p50 for readers, one in by_readers(results, load).items()}
+            axes.plot([*rates], [*rates.values()], "o-", label=label)
+        proportional = [rates[0] * (VOTERS + readers) / VOTERS for readers in rates]
+        axes.plot([*rates], proportional, "--", color="grey", label="in proportion to the hosts")
+        axes.set(title=f"{title} per second", xticks=[*rates], xlabel=f"read replicas added to {VOTERS} voters")
+        axes.set_ylim(0, 1.05 * axes.get_ylim()[1])
+        axes.legend(frameon=False, loc="lower right")
     figure.savefig(file, metadata={"Date": None})
