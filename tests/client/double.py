@@ -11,7 +11,8 @@ import socket
 import threading
 import time
 from collections import Counter
-from collections.abc import AsyncIterator, Coroutine
+from collections.abc import AsyncIterator, Coroutine, Iterator
+from contextlib import contextmanager
 from typing import Any, Self
 
 import grpc
@@ -176,6 +177,11 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.course_reads = 0
         self.lists = 0
         self.health_checks = 0
+        self.is_shedding = False
+        self.read_seconds = 0.0  # of each page, list or opening; it serves one at a time
+        self.reads = 0  # that it has served
+        self.busy_seconds = 0.0
+        self._processor = asyncio.Lock()
         self.has_quorum = asyncio.Event()  # cleared: it sends only heartbeats
         self.has_quorum.set()
         self.answers_reads = asyncio.Event()  # cleared: it computes
@@ -252,7 +258,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             self.turned_away += 1
             raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", "open this one on another")
         self.timelines += 1
-        await self.cluster.take_read(request.open_within_ms / 1000 or None)
+        await self._take_read(request.open_within_ms / 1000 or None)
         await self._may_serve()
         if request.user not in self.model.users:
             raise CallFailed(grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
@@ -300,7 +306,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
 
     async def List(self, request: sns_pb2.ListRequest, context: Context) -> sns_pb2.ListReply:
         self.lists += 1
-        await self.cluster.take_read(context.time_remaining())
+        await self._take_read(context.time_remaining())
         await self._may_serve(context)
         if request.user not in self.model.users:
             await abort(context, grpc.StatusCode.NOT_FOUND, "UNKNOWN_USER", f"no user {request.user!r}: log in first")
@@ -310,6 +316,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         """Return the newest posts of an author. Other pages need a real master."""
         if self.cluster.is_older:
             await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
+        await self._take_read(context.time_remaining())
         await self._may_serve(context)
         posts = [post for post in reversed(self.model.posts) if post.author == request.author]
         return sns_pb2.PostPage(posts=posts[: request.limit], more=len(posts) > request.limit)
@@ -336,6 +343,17 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         if self.cluster.is_older:
             await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
         return sns_pb2.HasTimelineReply(is_open=request.user in self.reading)
+
+    async def _take_read(self, deadline_seconds: float | None) -> None:
+        self.cluster.read_deadlines.append(deadline_seconds)
+        if self.is_shedding:
+            raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", "too much waits", FULL_SECONDS)
+        await self.cluster.takes_reads.wait()
+        if seconds := self.read_seconds:
+            async with self._processor:
+                await asyncio.sleep(seconds)
+                self.busy_seconds += seconds
+        self.reads += 1
 
     async def _may_serve(self, context: Context = None) -> None:
         await self.running.wait()
@@ -468,10 +486,9 @@ class Cluster:
         self.leader = self.masters[0]
         self.dead: list[str] = []  # addresses, by the word of the routers
         self.clients = 0  # that the routers report
-        self.takes_reads = asyncio.Event()  # cleared: lists and timelines wait, but health checks do not
+        self.takes_reads = asyncio.Event()  # cleared: pages, lists and timelines wait, but health checks do not
         self.takes_reads.set()
-        self.reads_to_refuse = 0  # as overloaded
-        self.read_deadlines: list[float | None] = []  # of all lists and timelines, in seconds
+        self.read_deadlines: list[float | None] = []  # of all pages, lists and timelines, in seconds
         self.spread: list[Master] = []  # without it, routes are those of release 0.3.0
         self.primary: Master | None = None  # under the policy `balanced`; None: `available`
 
@@ -547,12 +564,13 @@ class Cluster:
             spread=[m.address for m in self.spread],
         )  # fmt: skip
 
-    async def take_read(self, deadline_seconds: float | None) -> None:
-        self.read_deadlines.append(deadline_seconds)
-        if self.reads_to_refuse:
-            self.reads_to_refuse -= 1
-            raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", "too much waits", FULL_SECONDS)
-        await self.takes_reads.wait()
+    @contextmanager
+    def shedding(self) -> Iterator[None]:
+        for master in self.masters:
+            master.is_shedding = True
+        yield
+        for master in self.masters:
+            master.is_shedding = False
 
     def fault(self) -> str:
         """What goes wrong with the command at hand; empty: nothing."""

@@ -1,11 +1,11 @@
-"""A client keeps few reads in flight, sends their deadline, and does not repeat those that a master has refused."""
+"""A client keeps few reads in flight, sends their deadline, and does not retry them while all masters shed load."""
 
 import asyncio
 import math
 
 import pytest
 
-from tests.client.double import NOWHERE, Cluster
+from tests.client.double import FULL_SECONDS, NOWHERE, Cluster
 from tests.client.virtual_time import ROUND_TRIPS_SECONDS, takes
 from tests.waiting import until
 from tinysns.client import Client, Definite, Limits, Reason, Session, Unreachable
@@ -37,23 +37,30 @@ async def test_a_burst_has_few_reads_in_flight_and_gets_all_answers(
 
 
 @pytest.mark.parametrize("kind", WITH_DEADLINE)
-async def test_a_refused_read_had_its_deadline_and_fails_without_a_retry(
-    cluster: Cluster, client: Client, kind: str
+@pytest.mark.parametrize(("clients", "retries"), [(1, 2), (1_000, 1)], ids=["few clients", "a crowd opens no link"])
+async def test_shed_reads_had_their_deadline_and_only_the_first_one_tries_other_masters(
+    cluster: Cluster, client: Client, kind: str, clients: int, retries: int
 ) -> None:
-    cluster.reads_to_refuse = 1
-    with pytest.raises(Unreachable, match="the masters are overloaded") as refused:
-        await READS[kind](client)
-    assert (refused.value.definite, refused.value.reason) == (True, Reason.UNAVAILABLE)
-    (seconds,) = cluster.read_deadlines
-    assert seconds == pytest.approx(Limits().deadline_seconds + timing.DEADLINE_SLACK_SECONDS, abs=ROUND_TRIPS_SECONDS)
+    cluster.clients = clients
+    cluster.tell_routers()
+    await until(lambda: client.route.clients == clients)
+    for _ in range(20):
+        with cluster.shedding(), pytest.raises(Unreachable, match="the masters are overloaded") as refused:
+            await READS[kind](client)
+        assert (refused.value.definite, refused.value.reason) == (True, Reason.UNAVAILABLE)
+    seconds = Limits().deadline_seconds + timing.DEADLINE_SLACK_SECONDS
+    assert cluster.read_deadlines == pytest.approx([seconds] * (20 + retries), abs=ROUND_TRIPS_SECONDS)
 
 
 @pytest.mark.parametrize("kind", READS)
 async def test_a_client_without_a_time_limit_repeats_a_refused_read(cluster: Cluster, kind: str) -> None:
-    cluster.reads_to_refuse = 1
     async with Client(cluster.router_addresses, limits=Limits(deadline_seconds=math.inf)) as client:
-        await READS[kind](client)
-    assert cluster.read_deadlines == [None, None]
+        with cluster.shedding():
+            reading = asyncio.ensure_future(READS[kind](client))
+            await asyncio.sleep(FULL_SECONDS / 2)
+        await reading
+    shed = len(cluster.masters) if kind in WITH_DEADLINE else 1
+    assert cluster.read_deadlines == [None] * (shed + 1)
 
 
 async def test_refusals_lower_the_reads_in_flight_and_answers_raise_them(
@@ -69,8 +76,8 @@ async def test_refusals_lower_the_reads_in_flight_and_answers_raise_them(
         await reads
         return count
 
-    cluster.reads_to_refuse = 3
-    await asyncio.gather(*(client.list("ada") for _ in range(3)), return_exceptions=True)
+    with cluster.shedding():
+        await asyncio.gather(*(client.list("ada") for _ in range(3)), return_exceptions=True)
     assert await in_flight(MAX_READS // 8) == MAX_READS // 8
     assert await in_flight(MAX_READS) == MAX_READS
 

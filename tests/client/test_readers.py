@@ -1,4 +1,4 @@
-"""Timelines and lists spread evenly over the masters that the route names for them: readers, or voters in a crowd."""
+"""Timelines spread evenly over the masters that the route names for them: readers, or voters in a crowd."""
 
 import asyncio
 from collections import Counter

@@ -125,7 +125,7 @@ async def test_a_read_that_takes_long_is_made_once(cluster: Cluster, router: Rou
     first.answers_reads.clear()
     reading = client.call("List", "ann")
     await until(lambda: first.course_reads)
-    router.proxy._pool.connected()[0]._watchdog.expect_answer(0.02)
+    router.proxy._pool.connected()[0]._watchdog.expect_answer(0.02, None)
     await until(lambda: first.health_checks >= 3)
     first.answers_reads.set()
     await reading
@@ -133,13 +133,17 @@ async def test_a_read_that_takes_long_is_made_once(cluster: Cluster, router: Rou
 
 
 async def test_a_burst_of_reads_waits_in_the_router(cluster: Cluster, client: CourseClient) -> None:
-    first = cluster.masters[0]
-    first.answers_reads.clear()
+    def received() -> int:
+        return sum(master.course_reads for master in cluster.masters)
+
+    for master in cluster.masters:
+        master.answers_reads.clear()
     calls = [client.call("List", "ann") for _ in range(3 * proxy.MAX_RUNNING_READS)]
-    await until(lambda: first.course_reads >= proxy.MAX_RUNNING_READS)
+    await until(lambda: received() >= proxy.MAX_RUNNING_READS)
     await round_trips(client.channel)
-    assert first.course_reads == proxy.MAX_RUNNING_READS
-    first.answers_reads.set()
+    assert received() == proxy.MAX_RUNNING_READS
+    for master in cluster.masters:
+        master.answers_reads.set()
     await asyncio.gather(*calls)
 
 

@@ -1,11 +1,13 @@
-"""In a running cluster with readers, timelines use the readers and continue whichever master is killed."""
+"""In a running cluster, read replicas serve the reads while they keep up, and no read fails when a master is killed."""
 
+import asyncio
 from contextlib import AsyncExitStack, aclosing
 
 import pytest
 
 from tests.integration.course_clients import SNS, User
 from tinysns.local.local_cluster import LocalCluster, until
+from tinysns.runtime.tasks import cancel
 
 pytestmark = pytest.mark.cluster
 
@@ -53,3 +55,33 @@ async def test_timelines_of_both_kinds_of_clients_follow_the_readers(service: Lo
             return status is not None and status.open_streams == 2 * EACH
 
         await until(have_returned, "all timelines are on the reader that has returned")
+
+
+async def test_pages_spill_over_from_saturated_replicas_and_survive_a_failover(service: LocalCluster) -> None:
+    authors = [f"author{n}" for n in range(2000)]  # so many that the masters are the bottleneck, and not this process
+
+    async def read() -> None:
+        while True:
+            assert len((await client.timeline_page("heavy")).posts) == 1
+
+    async def reads() -> list[int]:
+        return [status.local_reads if (status := await service.master_status(name)) else 0 for name in service.names]
+
+    async def all_serve_pages() -> None:
+        async def have_served() -> bool:
+            return all(new > old + 20 for old, new in zip(before, await reads(), strict=True))
+
+        before = await reads()
+        await until(have_served, "each master serves pages", 120)
+
+    async with service.client() as client, asyncio.TaskGroup() as group:
+        session = client.session()
+        await asyncio.gather(*map(session.login, ["heavy", *authors]))
+        await asyncio.gather(*(session.follow("heavy", author) for author in authors))
+        await session.post(authors[0], "hello")
+        callers = [group.create_task(read()) for _ in range(16)]
+        await all_serve_pages()
+        assert len(client.route.read_from) > len(service.readers)
+        service.kill_master(await service.leader())
+        await all_serve_pages()
+        await cancel(*callers)

@@ -31,7 +31,7 @@ def settings(masters: int | Sequence[str] = 4, readers: int = 0, **changes: Any)
     return RouterSettings(**usual | {"members": members(masters, readers)} | changes)
 
 
-def new_routing(masters: int, seed: int = 1, **changes: Any) -> Routing:
+def new_routing(masters: int | Sequence[str], seed: int = 1, **changes: Any) -> Routing:
     return Routing(settings(masters, **changes), Random(seed))
 
 

@@ -83,6 +83,7 @@ async def test_clients_outside_get_public_addresses(cluster: Cluster, router: Ro
             await until(lambda: client.route.leader == public(masters[1]))
             assert set(client.masters) == set(map(public, masters))
             assert (client.route.routers, client.route.readers) == ((outer,), (public(masters[3]),))
+            assert client.route.read_from == client.route.spread == client.route.readers
         assert Reply.FromString(await ask(outer, "/csce438.SNSRouter/GetConnectInfo")).msg == f"{outer},{outer}"
         assert Response.FromString(await ask(outer, "/tinysns.v1.Router/GetAvailable")).msg == outer
         await ask(outer, "/csce438.SNSService/List")  # the gateway uses private addresses

@@ -5,9 +5,10 @@ from typing import Any
 import pytest
 
 from tests.router.support import new_routing
-from tinysns.domain.pace import FEW_CLIENTS
+from tinysns.domain.pace import FEW_CLIENTS, crowd_seconds
 from tinysns.router.policy import Routing
 from tinysns.router.reports import ReportRejected
+from tinysns.router.spillover import HOLD_SECONDS
 from tinysns.router.table import MAX_LAG_SECONDS
 from tinysns.wire.v1.router_pb2 import KnownMaster, LostPeer, MasterState
 
@@ -41,7 +42,7 @@ def test_writes_go_to_voters_first_and_reads_to_the_readers_that_serve(policy: s
     route = routing.route(stay=at(4)[0])
     assert route is not None
     assert sorted([route.primary, *route.backups[:2]]) == at(*VOTERS)
-    assert sorted(route.backups[2:]) == route.readers == route.spread == at(4, 7)
+    assert sorted(route.backups[2:]) == route.readers == route.spread == route.read_from == at(4, 7)
 
 
 @pytest.mark.parametrize(
@@ -59,6 +60,35 @@ def test_without_readers_a_crowd_spreads_over_the_voters(policy: str, load: dict
     report(routing, 4, serving=False)
     report(routing, 1, **load)
     assert routing.spread() == (at(*VOTERS) if is_spread else [])
+    assert routing.read_from() == at(*VOTERS)
+
+
+@pytest.mark.parametrize("clients", [FEW_CLIENTS, 1_000])
+def test_reads_spill_over_at_once_and_timelines_only_for_a_crowd_that_stays_too_much(clients: int) -> None:
+    routing = new_routing(4, readers=1)
+    replica, everyone = at(4), at(*VOTERS, 4)
+
+    def masters_at(second: float, of_replica: float, of_voters: float) -> tuple[list[str], list[str]]:
+        report(routing, *VOTERS, seconds=second, utilization=1.0, read_utilization=of_voters)
+        report(routing, 4, seconds=second, utilization=of_replica, clients=clients)
+        return routing.read_from(), routing.spread()
+
+    assert masters_at(0, 0.7, 0) == (replica, replica), "the voters are busy only with writes"
+    assert masters_at(1, 1.0, 0) == (everyone, replica), "a crowd may only be connecting"
+    shared = everyone, everyone if clients > FEW_CLIENTS else replica
+    assert masters_at(1 + 2 * crowd_seconds(clients), 1.0, 0) == shared
+    assert masters_at(100, 0.17, 0.17) == masters_at(200, 0.17, 0.17) == shared, "the replica would be nearly full"
+    assert masters_at(201, 0.1, 0.1) == shared
+    assert masters_at(201 + HOLD_SECONDS, 0.1, 0.1) == (replica, replica)
+
+
+@pytest.mark.parametrize(("of_voters", "hosts"), [(0.1, (4,)), (0.5, (*VOTERS, 4))])
+def test_the_first_replica_takes_over_a_crowd_only_if_it_can_keep_up(of_voters: float, hosts: tuple[int, ...]) -> None:
+    routing = new_routing(4, readers=1)
+    for second in (0, 100):
+        report(routing, *VOTERS, seconds=second, read_utilization=of_voters, clients=300)
+    report(routing, 4, seconds=101)
+    assert routing.spread() == routing.read_from() == at(*hosts)
 
 
 def test_a_crowd_leaves_a_standby_that_stays_behind() -> None:

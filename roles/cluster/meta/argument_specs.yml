@@ -115,7 +115,7 @@ argument_specs:
         choices: [available, balanced]
         default: available
         description: >-
-          When clients spread over the masters: timelines of a crowd (`available`), or
+          When writes and live timelines spread over the masters: timelines of a crowd (`available`), or
           all from the first client (`balanced`)
         example: balanced
       router_course_clients:

@@ -43,7 +43,7 @@ from tinysns.runtime.time_limit import TimeLimit
 
 
 class Client(Reads):
-    """A client of the service, with connections to a router and two masters, and to more with readers or in a crowd.
+    """A client of the service, with connections to a router and two masters, and to more with readers or under load.
 
     Use it on one event loop only.
 

@@ -19,7 +19,8 @@ class Route:
     log_index: int = field(default=0, compare=False)  # the log has reached it
     clients: int = field(default=0, compare=False)  # about how many the cluster has
     readers: tuple[str, ...] = ()  # the masters in `order` that have no vote
-    spread: tuple[str, ...] = ()  # the masters for timelines and pages; empty: use the primary
+    spread: tuple[str, ...] = ()  # the masters for live timelines; empty: use the primary
+    read_from: tuple[str, ...] = ()  # the masters for pages, lists and histories
 
     @property
     def primary(self) -> str:
@@ -42,6 +43,17 @@ def decode(route: router_pb2.Route) -> Route:
     policy = route.policy or "available"
     routers, dead, readers = tuple(route.routers), tuple(route.dead), tuple(route.readers)
     spread = tuple(route.spread) or readers  # release 0.3.0 names only those
+    read_from = tuple(route.read_from) or spread or order  # routers before release 0.8.0 lack this field
     return Route(
-        order, route.leader, route.term, routers, policy, dead, route.log_index, route.clients, readers, spread
+        order,
+        route.leader,
+        route.term,
+        routers,
+        policy,
+        dead,
+        route.log_index,
+        route.clients,
+        readers,
+        spread,
+        read_from,
     )

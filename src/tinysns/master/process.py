@@ -26,6 +26,8 @@ clients wait for some milliseconds. These ways around that wait were rejected:
 import asyncio
 import contextlib
 import logging
+import time
+from functools import partial
 
 import raftnode
 
@@ -40,6 +42,7 @@ from tinysns.master.master_service import MasterService
 from tinysns.master.member_changes import Members
 from tinysns.master.member_data import check_not_moved, mark_damage, open_member, reclaim_space, shortage
 from tinysns.master.reporting import RouterLinks
+from tinysns.master.utilization import Meter, Totals, busy_seconds
 from tinysns.replication.replica import Replica
 from tinysns.rpc.channels import SMALL_WINDOWS
 from tinysns.rpc.poller import Poller
@@ -72,6 +75,7 @@ class Master:
         self._tasks = Tasks(process.crash)
         self._replica: Replica | None = None
         self._services: Services | None = None
+        self._meter: Meter | None = None
         self._incarnation = 0
         self._cluster_id = ""
         self._heartbeats = Heartbeats(settings.runtime / "slave.sock")
@@ -145,6 +149,7 @@ class Master:
         await server.start(plain, (*services.names, _SERVICE), settings.me.tls)
         self._tasks.start("replica", replica.run())
         services.counters.on_streams = self._streams_changed
+        self._meter = Meter(partial(_totals, replica, services), time.monotonic())
         self._router_links.start(self._tasks)
         self._tasks.start("report", self._report(replica, server))
         metrics.serve(settings.metrics, service.figures)
@@ -201,7 +206,9 @@ class Master:
         settings, replica = self._settings, self._replica
         assert replica is not None
         assert self._services is not None
+        assert self._meter is not None
         view = replica.view
+        utilization = self._meter.read(time.monotonic())
         names = {m.node: m.name for m in settings.members}
         return router_pb2.Message(
             text=settings.listen,
@@ -213,6 +220,8 @@ class Master:
                 term=view.term,
                 open_streams=self._services.counters.open_streams,
                 clients=sum(counts for feed, counts in self._services.timelines.beating.items() if feed.numbers),
+                utilization=utilization.total,
+                read_utilization=utilization.of_reads,
                 cluster_id=self._cluster_id,
                 applied_index=replica.applied_index,
                 rank=list(names).index(settings.node) + 1,
@@ -224,3 +233,13 @@ class Master:
                 ],
             ),
         )
+
+
+def _totals(replica: Replica, services: Services) -> Totals:
+    return Totals(
+        busy_seconds=busy_seconds(),
+        slot_seconds=services.reads.load.slot_seconds,
+        reads=services.counters.local_reads,
+        deliveries=services.counters.posts_delivered,
+        entries=replica.applied_index,
+    )

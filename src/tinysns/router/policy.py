@@ -1,7 +1,7 @@
 """Choose the masters for a client: the order in which it tries them, computed from their reports.
 
 A master that does not serve comes last, but stays in the list: there may be no other. Readers come after the voters
-that serve. `Routing.spread` is the rule that places timelines and pages.
+that serve. `Routing.read_from` and `Routing.spread` name the masters for reads and for live timelines.
 """
 
 import asyncio
@@ -91,17 +91,27 @@ class Routing:
             dead=self.table.dead(),
             readers=self.table.readers(),
             spread=self.spread(),
+            read_from=self.read_from(),
             local_master=self._local_master,
         )
 
-    def spread(self) -> list[str]:
-        """Return the masters over which clients spread their timelines and pages; none: they use the primary.
+    def read_from(self) -> list[str]:
+        """Return the masters over which clients balance their pages, lists and histories."""
+        return self._replicas_or_all(spills_over=self.table.spillover.of_reads)
 
-        These are the readers. Without readers, a few clients use the leader, and a crowd all voters. The policy
-        `balanced` treats the first client as a crowd. Readers get even the first client, because that is their purpose.
+    def spread(self) -> list[str]:
+        """Return the masters over which clients spread their live timelines; none: they use the primary.
+
+        Only the timelines of a crowd use the standbys. The policy `balanced` treats the first client as a crowd.
         """
         is_crowd = self.settings.policy == "balanced" or self.table.is_crowded or self.clients > pace.FEW_CLIENTS
-        return self.table.readers() or (self.table.up_to_date() if is_crowd else [])
+        if not is_crowd:
+            return self.table.readers()
+        return self._replicas_or_all(spills_over=self.table.spillover.of_timelines)
+
+    def _replicas_or_all(self, *, spills_over: bool) -> list[str]:
+        replicas = self.table.readers()
+        return replicas if replicas and not spills_over else self.table.up_to_date()
 
     @property
     def clients(self) -> int:

@@ -19,6 +19,7 @@ from dataclasses import dataclass
 
 from tinysns.domain import pace
 from tinysns.router.reports import agreed_leader, check_report
+from tinysns.router.spillover import Spillover, demand
 from tinysns.runtime.settings import Member
 from tinysns.wire.v1 import router_pb2 as pb
 
@@ -63,7 +64,9 @@ class Table:
         self._dead: list[str] = []
         self._readers: list[str] = []
         self._up_to_date: list[str] = []
-        self._shape: object = ("", 0, [], [], [], False)
+        self._shape: object = ("", 0, [], [], [], False, False, False)
+        self.spillover = Spillover()
+        self._reported_at = 0.0  # of the newest report
         self.clients = 0
         """How many clients have timelines on the connected masters."""
         self.is_crowded = False
@@ -81,6 +84,7 @@ class Table:
             report = old.report  # a report with only an address replaces nothing
         report.connected = True
         self._rows[report.address] = Row(report, at, stream, self._lag(report, old, at))
+        self._reported_at = at
         self._update()
 
     def check(self, report: pb.KnownMaster) -> None:
@@ -178,7 +182,7 @@ class Table:
         reports = self._reports()
         self._dead = self._lost_to_most(self._voters())
         leader, self.term = agreed_leader(reports)
-        rows = [row for row in self._connected_rows() if row.report.address not in self._dead]
+        rows = [row for row in self.known() if row.report.connected and row.report.address not in self._dead]
         fit = [r.report for r in rows if r.report.state.serving and not r.lag.is_behind]
         self._up_to_date, self._readers = [r.address for r in fit], [r.address for r in fit if r.reader]
         self._connected = [
@@ -187,9 +191,11 @@ class Table:
         self.clients = sum(r.state.clients for r in reports)
         self.is_crowded = sum(r.state.open_streams for r in reports) > pace.FEW_CLIENTS
         self.leader = leader if any(r.address == leader for r in self._connected) else ""
-        # The load is left out: clients do not move because of a new load.
+        self.spillover.update(demand(fit), pace.crowd_seconds(self.clients), self._reported_at)
+        # Only thresholds of the load count, or each report would cost a new route for every client.
+        load = self.is_crowded, self.spillover.of_reads, self.spillover.of_timelines
         serving = [(r.address, r.state.serving) for r in self._connected]
-        shape = self.leader, self.term, serving, self._dead, self._up_to_date, self.is_crowded
+        shape = self.leader, self.term, serving, self._dead, self._up_to_date, *load
         if shape != self._shape:
             self._shape = shape
             self._on_change()

@@ -97,6 +97,6 @@ def _translated(route: pb.Route, translate: Translate) -> pb.Route:
     """Change the addresses in the route, and return it."""
     route.primary, route.leader = translate(route.primary), translate(route.leader)
     route.local_master = translate(route.local_master)
-    for addresses in (route.backups, route.readers, route.spread, route.routers, route.dead):
+    for addresses in (route.backups, route.readers, route.spread, route.read_from, route.routers, route.dead):
         addresses[:] = map(translate, addresses)
     return route

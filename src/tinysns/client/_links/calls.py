@@ -1,10 +1,11 @@
 """Make a call with one answer, such as a page, on one master after the other."""
 
 from collections.abc import Callable
+from contextlib import closing
 
-from tinysns.client._links.link import A, Method, Q
+from tinysns.client._links.link import A, Link, Method, Q
 from tinysns.client._links.picker import Picker
-from tinysns.client._links.retry import Work, raise_if_final, raise_if_overloaded
+from tinysns.client._links.retry import Work, raise_if_final
 from tinysns.client._links.stream import FAILURES
 from tinysns.client._links.timeout import sent_seconds
 from tinysns.client.waits import Waiting
@@ -23,23 +24,24 @@ async def read(
 ) -> A:
     """Return the first answer. This never gives up, so the caller must set a time limit.
 
-    `deadline`: the end of that limit, for the master. If it is finite, a master's refusal raises TooLate.
+    `deadline`: the end of that limit, for the master. If it is finite, raise TooLate when all masters shed load.
 
     Raise Definite if all masters would return the same error; its cause is the error of the master. `on_error` gets
     the error of each failed try, and may raise.
     """
+    rerouted: Link | None = None
     while True:
-        link = await picker.pick_for_read(work, waiting)
+        link = rerouted or await picker.pick_for_read(work, waiting)
         limit_seconds = sent_seconds(deadline)
         try:
-            answer = await link.call(method, request, token, limit_seconds)
+            with closing(picker.balancer.begin(link.load)) as attempt:
+                answer = await link.call(method, request, token, limit_seconds)
+                attempt.note_response()
         except FAILURES as e:
             on_error(e)
             raise_if_final(e)
-            if limit_seconds is not None:
-                raise_if_overloaded(e, link.address)
             waiting.reason = link.describe(e)
-            link.note_failure(work, e)
+            rerouted = await picker.reroute(work, link, e, has_deadline=limit_seconds is not None)
         else:
             link.pauses.note_success(work)
             return answer

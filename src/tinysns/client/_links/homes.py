@@ -3,8 +3,8 @@
 Usually, a client keeps two links: one to the leader, and a spare, so that a failover need not connect first.
 The spare goes to the next master of the route, which usually becomes the leader.
 
-If the route spreads reads (router/policy.py), its masters for them are the *homes*. A client then keeps those two links
-only once it writes, and two links to homes once it reads. So clients that only read need no other link.
+If the route spreads timelines (router/policy.py), its masters for them are the *homes*. A client then keeps those two
+links only once it writes, and two links to homes once it reads. A client with many reads opens more (balancer.py).
 
 Each client has its own random order of the homes, and uses the first ones. A new home, such as a master that is back,
 takes a random place in each order. So it gets its share of all clients, and nothing else moves. A timeline moves as in
@@ -39,6 +39,8 @@ class Choice:
         """all masters, in the order in which to try them for a write"""
         self.homes: tuple[str, ...] = ()
         """in the order of this client, which is random, and stays when other homes come and go"""
+        self.read_from: tuple[str, ...] = ()
+        """the masters for pages, lists and histories, in the order in which an idle client prefers them"""
         self.has_written = self.has_read = False
         """whether the client has needed a link for such work"""
         self.are_homes_silent = False
@@ -51,6 +53,8 @@ class Choice:
         self.homes = tuple(
             sorted(route.spread, key=lambda address: (address != first, hash(f"{self._salt} {address}")))
         )
+        preferred = _distinct(*self.homes, *route.order)
+        self.read_from = tuple(a for a in preferred if a in route.read_from and a not in route.dead)
 
     def among(self, only: Collection[str]) -> Sequence[str]:
         """Return `order`, or the part of it that is in `only`."""

@@ -24,6 +24,7 @@ import grpc
 from grpc import ChannelConnectivity
 
 from tinysns.client._links import timing
+from tinysns.client._links.balancer import MasterLoad
 from tinysns.client._links.retry import Pauses, Work, turn_in_crowd
 from tinysns.client._links.stream import MAX_MESSAGE_TOKEN_CHARACTERS, Failure, LinkLost
 from tinysns.client._links.timeline_stream import PAGE_BYTES, OpenTimeline, TimelineStream
@@ -81,13 +82,14 @@ class Link:
         self.problem = ""
         """the last failure, for people"""
         self.failed_at: dict[Work, float] = {}
+        self.load = MasterLoad()
         self.timelines = 0  # number of open ones
         self.is_counted = False  # whether its master counts this client; see Pool.note_timeline
         self.movable = set[OpenTimeline]()  # those that may continue on another master
         self.calls: dict[asyncio.Task[Any], int] = {}  # with the bytes to expect of each answer
         self._loop = asyncio.get_running_loop()
         self.used_at = self._loop.time()
-        """when it was opened, or when a call last used it"""
+        """when it was opened, or when work last needed it"""
         self._silent_since: float | None = None  # when a health check became late, if no message has arrived after that
         self._channel = channel
         self._tasks = tasks
@@ -157,7 +159,7 @@ class Link:
             self.movable.add(timeline)
         self.timelines += 1
         self._watchdog.expect_heartbeats(True)
-        self._watch_requests()
+        self._watchdog.expect_answer(self._timeout.seconds, request.open_within_ms / 1000 or None)
         try:
             yield timeline
         finally:
@@ -167,7 +169,7 @@ class Link:
             self.movable.discard(timeline)
             self.timelines -= 1
             self._watchdog.expect_heartbeats(self.timelines > 0)
-            self._watch_requests()
+            self._stop_watching_if_idle()
             self.used_at = self._loop.time()
 
     async def call(self, method: "Method[Q, A]", request: Q, token: str = "", limit_seconds: float | None = None) -> A:
@@ -181,14 +183,17 @@ class Link:
             "call a master", _answer_or_error(method(self._channel), request, token, limit_seconds)
         )
         self.calls[call] = _answer_bytes(request)
-        self._watch_requests()
+        self._watchdog.expect_answer(self._timeout.seconds, limit_seconds)
         began = self._loop.time()
         try:
             await asyncio.wait((call,))  # not the call itself: it raises CancelledError when the link is lost
+            if not call.cancelled() and not isinstance(call.result(), Exception):
+                self._timeout.note_round_trip(self._loop.time() - began)
+                self._note_answer()
         finally:
             call.cancel()
             del self.calls[call]
-            self._watch_requests()
+            self._stop_watching_if_idle()
             self.used_at = self._loop.time()
         if call.cancelled():
             raise LinkLost("does not answer")
@@ -198,8 +203,6 @@ class Link:
                 raise answer
             finally:
                 del call, answer  # they would form a cycle with the traceback
-        self._timeout.note_round_trip(self._loop.time() - began)
-        self._note_answer()
         return answer
 
     # -- answers and failures ------------------------------------------------------------------------------------------
@@ -254,7 +257,7 @@ class Link:
         self._watchdog.note_message(news.heartbeat_ms / 1000, is_answer=news.timeline != 0)
         if requested_at is not None:
             self._timeout.note_round_trip(self._loop.time() - requested_at)
-            self._watch_requests()
+            self._stop_watching_if_idle()
             if not news.end.code:
                 self.pauses.note_success(Work.TIMELINE)
 
@@ -262,10 +265,8 @@ class Link:
         self._silent_since = None
         self._watchdog.note_answer()
 
-    def _watch_requests(self) -> None:
-        if self.calls or any(stream.opening for stream in self._timelines.values()):
-            self._watchdog.expect_answer(self._timeout.seconds)
-        else:
+    def _stop_watching_if_idle(self) -> None:
+        if not self.calls and not any(stream.opening for stream in self._timelines.values()):
             self._watchdog.expect_no_answer()
 
     def _transfer_seconds(self) -> float:

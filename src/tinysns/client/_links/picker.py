@@ -6,16 +6,20 @@ caller: its first caller waits for the pool, and wakes the others.
 
 import asyncio
 from collections import OrderedDict
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
+from contextlib import suppress
 from weakref import WeakValueDictionary
 
-from tinysns.client._links.homes import least_used
+from tinysns.client._links.balancer import Balancer
+from tinysns.client._links.homes import LINKS, least_used
 from tinysns.client._links.link import Link, State
 from tinysns.client._links.places import Places
 from tinysns.client._links.pool import Pool
 from tinysns.client._links.resends import Resends
-from tinysns.client._links.retry import Work
+from tinysns.client._links.retry import Work, is_shed
+from tinysns.client._links.stream import Failure
 from tinysns.client.waits import Waiting
+from tinysns.runtime.limiter import TooLate
 from tinysns.runtime.time_limit import TimeLimit
 
 
@@ -25,6 +29,7 @@ class Picker:
     def __init__(self, pool: Pool) -> None:
         self.pool = pool
         self.resends = Resends()
+        self.balancer = Balancer(pool.dial_for_reads)
         self._places: dict[tuple[Work, frozenset[str]], Places] = {}
         self._choice = pool.choice
         self._queues = WeakValueDictionary[tuple[Work, frozenset[str]], OrderedDict[asyncio.Event, None]]()
@@ -86,8 +91,24 @@ class Picker:
     async def pick_for_read(self, work: Work, waiting: Waiting) -> Link:
         await self._reach_homes(work)
         other = await self._wait_for_link(work, waiting)
-        homes = self.pool.homes(work)
-        return min(homes, key=lambda link: (link.avoided_until(work), len(link.calls)), default=other)
+        return self._least_loaded(work, self._choice.read_from) or other
+
+    async def reroute(
+        self, work: Work, link: Link, error: Failure, only: Collection[str] = (), *, has_deadline: bool
+    ) -> Link | None:
+        """Record that a read has failed on `link`. Return the link for its retry, or None if it must be picked anew.
+
+        Raise TooLate if the read has a deadline and all masters shed load, because a retry would add to the overload.
+        """
+        was_shed = is_shed(error)
+        link.load.note_failure(was_shed=was_shed)
+        if was_shed:
+            if other := await self._not_shedding(work, only):
+                return other
+            if has_deadline:
+                raise TooLate(f"{link.address} gets more reads than it can answer")
+        link.note_failure(work, error)
+        return None
 
     async def pick_for_timeline(self, waiting: Waiting, only: Collection[str] = ()) -> Link:
         """`only`: choose from these masters."""
@@ -101,6 +122,33 @@ class Picker:
         pool.mover.wake()
         homes = pool.homes(Work.TIMELINE)
         return least_used(homes) if homes else other
+
+    def _least_loaded(self, work: Work, addresses: Iterable[str]) -> Link | None:
+        links = {link.load: link for a in addresses if (link := self.pool.links.get(a)) and link.takes(work)}
+        if not links:
+            return None
+        chosen = self.balancer.choose([*links])
+        if self.balancer.is_busy:  # the pool must not close a link that the balancer would open again
+            now = asyncio.get_running_loop().time()
+            for link in links.values():
+                link.used_at = now
+        return links[chosen]
+
+    async def _not_shedding(self, work: Work, only: Collection[str]) -> Link | None:
+        """Return a link whose master has not shed this client's reads lately, which limits the retries of a client."""
+        pool = self.pool
+        shedding = {link.address for link in pool.links.values() if link.load.is_shedding}
+        others = [address for address in only or pool.route.order if address not in shedding]
+        # A crowd would turn an overload into a storm of connections.
+        may_dial = others and (not pool.route.crowd_seconds or len(pool.connected()) < LINKS)
+        with suppress(TimeoutError):
+            async with TimeLimit(pool.timeout_in_crowd_seconds):
+                while (link := self._least_loaded(work, others)) is None and may_dial:
+                    pool.dial_another(others)
+                    if not pool.is_connecting(others):
+                        break
+                    await pool.changed(None)
+        return link
 
     async def _reach_homes(self, work: Work) -> None:
         """Wait for a link to another home, if none takes this work."""

@@ -13,6 +13,7 @@ So nothing moves while all masters are slow, or have no quorum.
 
 import asyncio
 import contextlib
+import random
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from enum import Enum, auto
@@ -228,6 +229,11 @@ class Pool:
             free = [a for a in only or self.order if a in self.order and a not in self._links and a not in self._paused]
             for address in sorted(free, key=lambda address: address in self.route.dead)[:1]:
                 self._dial(address)
+
+    def dial_for_reads(self) -> None:
+        """Connect to a random master of `Choice.read_from` that has no link."""
+        if free := [a for a in self.choice.read_from if a not in self._links and a not in self._paused]:
+            self._dial(random.choice(free))
 
     async def connect_to_wanted(self, seconds: float) -> None:
         """Wait up to `seconds` for the preferred master. Otherwise, the first calls go to the fastest one."""

@@ -1,6 +1,6 @@
 """Decide whether failed work is tried again, and when.
 
-An error ends a call only if all masters would return it, or if a read with a deadline meets an overload. After any
+An error ends a call only if all masters would return it, or if all of them shed a read with a deadline. After any
 other one, the work goes to another link, or waits in picker.py. Its link takes no new work of that kind until a pause
 is over and a health check has ended. Kinds pause apart, because a master that is full of timelines still
 takes writes.
@@ -22,7 +22,6 @@ from tinysns.client._links.stream import Failure
 from tinysns.client.errors import Definite, Reason, Unreachable, UpgradeNeeded, definite
 from tinysns.domain import pace
 from tinysns.rpc.failures import info
-from tinysns.runtime.limiter import TooLate
 from tinysns.runtime.tasks import Tasks
 from tinysns.runtime.time_limit import TimeLimit
 
@@ -54,10 +53,8 @@ def raise_if_final(error: Failure) -> None:
             raise definite(Reason.__members__.get(reason, other), error.details() or error.code().name) from error
 
 
-def raise_if_overloaded(error: Failure, master: str) -> None:
-    """Raise TooLate if a master has refused a read with a deadline. A retry would add to the overload."""
-    if isinstance(error, grpc.aio.AioRpcError) and info(error)[0] == "OVERLOADED":
-        raise TooLate(f"{master} gets more reads than it can answer")
+def is_shed(error: Failure) -> bool:
+    return isinstance(error, grpc.aio.AioRpcError) and info(error)[0] == "OVERLOADED"
 
 
 def too_old(error: Failure) -> UpgradeNeeded | None:

@@ -4,6 +4,9 @@ Each message of the server says when the next one is due. If that one is late, o
 sends a *health check*, which is a cheap call. The server fails if neither its answer nor any other one arrives in time.
 So a busy server that still answers anything keeps its clients.
 
+A saturated master must not get a health check for each slow read. Like TCP's retransmission timeout, the *patience*
+with calls therefore grows to a multiple of the silence that an answer has ended, and shrinks again with quick answers.
+
 The watchdog watches connections, not timelines. A timeout for each timeline would cancel slow openings and repeat them,
 which makes them slower. gRPC's keepalive is no substitute: the client chooses its pace, and it does not notice a master
 whose Python hangs.
@@ -16,10 +19,13 @@ from collections.abc import Awaitable, Callable
 
 import grpc
 
+from tinysns.client._links import timing
 from tinysns.client._links.timeout import in_crowd
 from tinysns.runtime.alarm import Alarm
 from tinysns.runtime.tasks import Tasks
 
+_PATIENCE_FACTOR = 3
+_DEADLINE_SHARE = 0.3  # the patience leaves a call the rest of its deadline for a failover
 _LATE_SHARE = 0.25  # of a timeout: a process that notices its end so much later was busy or paused
 
 
@@ -69,7 +75,10 @@ class Watchdog:
         self._crowd_seconds = crowd_seconds
         self._alarm = Alarm(self._start_check)
         self._heartbeat_due = self._answer_due = math.inf
-        self._call_seconds = math.inf  # the time for the answer to a call
+        self._call_seconds = math.inf  # the shortest time for the answer to a call
+        self._patience_seconds = 0.0
+        self._max_patience_seconds = 0.0
+        self._silent_since = 0.0  # while calls wait: the start of the first one, or the last answer after that
         self._checking: asyncio.Task[None] | None = None
         self._needs_next_check = False
         self._closed = False
@@ -80,14 +89,19 @@ class Watchdog:
             self._heartbeat_due = self._next_heartbeat(0.0) if expects else math.inf
             self._plan()
 
-    def expect_answer(self, seconds: float) -> None:
-        """Record a call. Ask after each `seconds` without any answer."""
+    def expect_answer(self, seconds: float, deadline_seconds: float | None) -> None:
+        """Record a call. Send a health check after `seconds` without any answer, or later if the server is slow."""
         self._call_seconds = seconds
-        self._answer_due = min(self._answer_due, self._alarm.now() + seconds)
+        self._max_patience_seconds = min(timing.MAX_PATIENCE_SECONDS, _DEADLINE_SHARE * (deadline_seconds or math.inf))
+        if self._answer_due == math.inf:
+            self._silent_since = self._alarm.now()
+        self._answer_due = min(self._answer_due, self._next_answer())
         self._plan()
 
     def expect_no_answer(self) -> None:
         if self._answer_due < math.inf:
+            if self._alarm.now() - self._silent_since > self._call_seconds:
+                self._patience_seconds /= 2  # or callers that give up earlier would never trigger a health check
             self._answer_due = math.inf
             self._plan()
 
@@ -103,7 +117,11 @@ class Watchdog:
     def note_answer(self) -> None:
         self.answers += 1
         if self._answer_due < math.inf:
-            self._answer_due = self._alarm.now() + self._call_seconds
+            now = self._alarm.now()
+            seconds = max(_PATIENCE_FACTOR * (now - self._silent_since), self._patience_seconds / 2)
+            self._patience_seconds = min(seconds, timing.MAX_PATIENCE_SECONDS)
+            self._silent_since = now
+            self._answer_due = self._next_answer()
         self._plan()
 
     def check_health(self) -> None:
@@ -122,6 +140,9 @@ class Watchdog:
         self._alarm.close()
         if self._checking is not None:
             self._checking.cancel()
+
+    def _next_answer(self) -> float:
+        return self._alarm.now() + max(self._call_seconds, min(self._patience_seconds, self._max_patience_seconds))
 
     def _next_heartbeat(self, next_seconds: float) -> float:
         slack_seconds = max(self._heartbeat_seconds, self._crowd_seconds())

@@ -17,9 +17,10 @@ from contextlib import ExitStack, closing
 from enum import Enum, auto
 
 from tinysns.client import results
+from tinysns.client._links.balancer import Attempt
 from tinysns.client._links.link import Link
 from tinysns.client._links.picker import Picker
-from tinysns.client._links.retry import Work, raise_if_final, raise_if_overloaded
+from tinysns.client._links.retry import Work, raise_if_final
 from tinysns.client._links.stream import Failure, OpenAgain
 from tinysns.client._links.timeline_stream import End, OpenTimeline
 from tinysns.client._links.timeout import sent_seconds
@@ -51,7 +52,7 @@ class Subscription:
     """The queue of one timeline. It opens at once, and its consumer must close it.
 
     `only`: choose from these masters. `token`: the user's.
-    `deadline`: for the first message. If it is finite, a master's refusal ends the timeline with TooLate.
+    `deadline`: for the first message. If it is finite, a history ends with TooLate when all masters shed load.
     """
 
     _link: Link  # the last one that got the request
@@ -79,6 +80,7 @@ class Subscription:
         self._changed = asyncio.Event()
         self._moving: asyncio.Task[None] | None = None
         self._on_link = ExitStack()
+        self._attempt: Attempt | None = None  # of a history
         self._is_first_message = True  # from `_link`
         self._has_caught_up = False  # whether `_link` has sent all stored posts
         cursor.request.quiet = True
@@ -133,6 +135,8 @@ class Subscription:
     # -- for the stream ------------------------------------------------------------------------------------------------
 
     def on_message(self, timeline: OpenTimeline, raw: bytes, message: Posts) -> None:
+        if self._attempt is not None:
+            self._attempt.note_response()
         if self._is_first_message:
             self._is_first_message = False
             self._deadline = None
@@ -171,17 +175,18 @@ class Subscription:
     async def _move(self, failure: Failure | None) -> None:
         try:
             self._on_link.close()
-            if failure is not None:
-                raise_if_final(failure)
-                if sent_seconds(self._deadline) is not None:
-                    raise_if_overloaded(failure, self._link.address)
-                self._note_failure(failure)
+            rerouted = None if failure is None else await self._reroute(failure)
             if self.cursor.is_at_end:
                 self._become_ended()
             else:
-                self._become_receiving(await self._picker.pick_for_timeline(self._waiting, self._only))
+                self._become_receiving(rerouted or await self._pick())
         except Exception as e:  # the consumer raises it
             self._become_ended(e)
+
+    async def _pick(self) -> Link:
+        if self.cursor.request.until_now and not self._only:
+            return await self._picker.pick_for_read(Work.TIMELINE, self._waiting)
+        return await self._picker.pick_for_timeline(self._waiting, self._only)
 
     def _become_receiving(self, link: Link) -> None:
         self.state = State.RECEIVING
@@ -193,6 +198,8 @@ class Subscription:
         self.cursor.request.open_within_ms = math.ceil(1000 * (sent_seconds(self._deadline) or 0))
         opening = link.timeline(self.cursor.request, self._token, is_pinned=bool(self._only))
         timeline = self._on_link.enter_context(opening)
+        if self.cursor.request.until_now:
+            self._attempt = self._on_link.enter_context(closing(self._picker.balancer.begin(link.load)))
         timeline.receiver = self
         self._on_link.callback(timeline.drop_receiver)
 
@@ -208,13 +215,19 @@ class Subscription:
         self._end_waiting()
         self._changed.set()
 
-    def _note_failure(self, failure: Failure) -> None:
+    async def _reroute(self, failure: Failure) -> Link | None:
+        """Record a failure. Return the link for the retry, or None if it must be picked anew."""
+        raise_if_final(failure)
         if not self._waiting.has_begun:
             self._waiting.begin()
         if not self._only:
             self._picker.pool.resuming.add(self._waiting)
         self._waiting.reason = self._link.describe(failure)
+        if self.cursor.request.until_now:
+            has_deadline = sent_seconds(self._deadline) is not None
+            return await self._picker.reroute(Work.TIMELINE, self._link, failure, self._only, has_deadline=has_deadline)
         self._link.note_failure(Work.TIMELINE, failure)
+        return None
 
     def _end_waiting(self) -> None:
         self._picker.pool.resuming.discard(self._waiting)

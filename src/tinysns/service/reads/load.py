@@ -55,6 +55,11 @@ class Load:
         overloads = (self._of_clients, *(limiter.overload for limiter in self._limiters))
         return _OVERLOADED if any(overload.is_on for overload in overloads) else None
 
+    @property
+    def slot_seconds(self) -> float:
+        """A total that grows by one for each second in which all concurrency slots of a limiter are occupied."""
+        return sum(limiter.run_seconds / limiter.places for limiter in self._limiters)
+
     def rest_factor(self) -> float:
         """Return how long queries may rest for other work (query_runner.py), as a multiple of RUN_SECONDS."""
         if sum(map(len, self._limiters)) >= MAX_HELD_READS:

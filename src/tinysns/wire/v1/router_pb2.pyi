@@ -33,7 +33,7 @@ class Response(_message.Message):
     def __init__(self, result: _Optional[_Union[Result, str]] = ..., msg: _Optional[str] = ...) -> None: ...
 
 class MasterState(_message.Message):
-    __slots__ = ("name", "incarnation", "serving", "leader", "term", "open_streams", "cluster_id", "rank", "lost_peers", "slave", "applied_index", "clients")
+    __slots__ = ("name", "incarnation", "serving", "leader", "term", "open_streams", "cluster_id", "rank", "lost_peers", "slave", "applied_index", "clients", "utilization", "read_utilization")
     NAME_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     SERVING_FIELD_NUMBER: _ClassVar[int]
@@ -46,6 +46,8 @@ class MasterState(_message.Message):
     SLAVE_FIELD_NUMBER: _ClassVar[int]
     APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
     CLIENTS_FIELD_NUMBER: _ClassVar[int]
+    UTILIZATION_FIELD_NUMBER: _ClassVar[int]
+    READ_UTILIZATION_FIELD_NUMBER: _ClassVar[int]
     name: str
     incarnation: int
     serving: bool
@@ -58,7 +60,9 @@ class MasterState(_message.Message):
     slave: str
     applied_index: int
     clients: int
-    def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ..., serving: _Optional[bool] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., open_streams: _Optional[int] = ..., cluster_id: _Optional[str] = ..., rank: _Optional[int] = ..., lost_peers: _Optional[_Iterable[_Union[LostPeer, _Mapping]]] = ..., slave: _Optional[str] = ..., applied_index: _Optional[int] = ..., clients: _Optional[int] = ...) -> None: ...
+    utilization: float
+    read_utilization: float
+    def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ..., serving: _Optional[bool] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., open_streams: _Optional[int] = ..., cluster_id: _Optional[str] = ..., rank: _Optional[int] = ..., lost_peers: _Optional[_Iterable[_Union[LostPeer, _Mapping]]] = ..., slave: _Optional[str] = ..., applied_index: _Optional[int] = ..., clients: _Optional[int] = ..., utilization: _Optional[float] = ..., read_utilization: _Optional[float] = ...) -> None: ...
 
 class LostPeer(_message.Message):
     __slots__ = ("name", "incarnation")
@@ -81,7 +85,7 @@ class RouteRequest(_message.Message):
     def __init__(self, stay: _Optional[str] = ..., heartbeats: _Optional[bool] = ..., router: _Optional[str] = ..., only_loss_of: _Optional[str] = ...) -> None: ...
 
 class Route(_message.Message):
-    __slots__ = ("primary", "backups", "leader", "term", "routers", "policy", "dead", "log_index", "clients", "heartbeat_ms", "readers", "spread", "local_master")
+    __slots__ = ("primary", "backups", "leader", "term", "routers", "policy", "dead", "log_index", "clients", "heartbeat_ms", "readers", "spread", "local_master", "read_from")
     PRIMARY_FIELD_NUMBER: _ClassVar[int]
     BACKUPS_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
@@ -95,6 +99,7 @@ class Route(_message.Message):
     READERS_FIELD_NUMBER: _ClassVar[int]
     SPREAD_FIELD_NUMBER: _ClassVar[int]
     LOCAL_MASTER_FIELD_NUMBER: _ClassVar[int]
+    READ_FROM_FIELD_NUMBER: _ClassVar[int]
     primary: str
     backups: _containers.RepeatedScalarFieldContainer[str]
     leader: str
@@ -108,7 +113,8 @@ class Route(_message.Message):
     readers: _containers.RepeatedScalarFieldContainer[str]
     spread: _containers.RepeatedScalarFieldContainer[str]
     local_master: str
-    def __init__(self, primary: _Optional[str] = ..., backups: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., routers: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., dead: _Optional[_Iterable[str]] = ..., log_index: _Optional[int] = ..., clients: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., readers: _Optional[_Iterable[str]] = ..., spread: _Optional[_Iterable[str]] = ..., local_master: _Optional[str] = ...) -> None: ...
+    read_from: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, primary: _Optional[str] = ..., backups: _Optional[_Iterable[str]] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., routers: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., dead: _Optional[_Iterable[str]] = ..., log_index: _Optional[int] = ..., clients: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ..., readers: _Optional[_Iterable[str]] = ..., spread: _Optional[_Iterable[str]] = ..., local_master: _Optional[str] = ..., read_from: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class MastersRequest(_message.Message):
     __slots__ = ("router",)

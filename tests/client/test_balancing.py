@@ -1,0 +1,228 @@
+"""Reads go where there is capacity. Each master of these tests serves one read at a time."""
+
+import asyncio
+import random
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+
+import pytest
+
+from tests.client.double import Cluster, Master
+from tests.client.virtual_time import now, takes
+from tests.router.support import new_routing
+from tests.waiting import until
+from tinysns.client import Client, Limits
+from tinysns.client._links import timing
+from tinysns.client._links.homes import LINKS
+from tinysns.domain.writes import Follow, Login, Post
+from tinysns.master.reporting import DUAL_PING_SECONDS
+from tinysns.master.utilization import Meter, Totals
+from tinysns.router import spillover
+from tinysns.runtime.tasks import cancel
+from tinysns.wire.v1.router_pb2 import KnownMaster, MasterState
+
+READ_SECONDS = 0.04
+CAPACITY = 1 / READ_SECONDS  # of one master, in reads per second
+SETTLE_SECONDS = 6.0
+READS: dict[str, Callable[[Client], Awaitable[object]]] = {
+    "page": lambda client: client.author_page("ada"),
+    "list": lambda client: client.list("ada"),
+    "history": lambda client: client.history("bob"),
+}
+
+
+@pytest.fixture(autouse=True)
+async def _slow_masters(cluster: Cluster) -> None:
+    cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"), Post("ada", ("hello",)))
+    for master in cluster.masters:
+        master.read_seconds = READ_SECONDS
+
+
+@asynccontextmanager
+async def callers(
+    cluster: Cluster, clients: int, each: int, kind: str = "page", pause_seconds: float = 0.0
+) -> AsyncIterator[list[Client]]:
+    """Let `each` callers of each client read without end. A failed read fails the test."""
+
+    async def read(client: Client) -> None:
+        while True:
+            await asyncio.sleep(2 * pause_seconds * random.random())
+            await READS[kind](client)
+
+    async with AsyncExitStack() as stack, asyncio.TaskGroup() as group:
+        found = [await stack.enter_async_context(Client(cluster.router_addresses)) for _ in range(clients)]
+        tasks = [group.create_task(read(client)) for client in found * each]
+        yield found
+        await cancel(*tasks)
+
+
+async def utilizations(masters: list[Master], after_seconds: float = SETTLE_SECONDS) -> list[float]:
+    await asyncio.sleep(after_seconds)
+    before, seconds = [master.busy_seconds for master in masters], 3.0
+    await asyncio.sleep(seconds)
+    return [(master.busy_seconds - old) / seconds for master, old in zip(masters, before, strict=True)]
+
+
+@pytest.fixture
+async def replicas(cluster: Cluster) -> AsyncIterator[list[Master]]:
+    """Two read replicas. All running masters report their utilization to the routing table of a real router."""
+    found = [await cluster.add_reader() for _ in range(2)]
+    masters = [*cluster.masters, *found]
+    routing = new_routing([master.address for master in masters], readers=2)
+
+    async def report(master: Master) -> None:
+        master.read_seconds = READ_SECONDS
+        meter = Meter(lambda: Totals(master.busy_seconds, 0, master.reads, 0, 0), now())
+        while True:
+            used = meter.read(now())
+            state = MasterState(
+                name=master.name, incarnation=1, serving=master.alive, term=1, leader=cluster.leader.address,
+                cluster_id="c", utilization=used.total, read_utilization=used.of_reads,
+            )  # fmt: skip
+            routing.table.record(KnownMaster(address=master.address, state=state), 1, now())
+            cluster.tell_routers()
+            await asyncio.sleep(DUAL_PING_SECONDS)
+
+    cluster.route = routing.route
+    reporting = [asyncio.create_task(report(master)) for master in masters]
+    await until(lambda: len(routing.table.readers()) == 2)
+    yield found
+    await cancel(*reporting)
+
+
+# -- no read queues at one master while another one is idle ------------------------------------------------------------
+
+
+@pytest.mark.parametrize("kind", READS)
+@pytest.mark.parametrize(("clients", "each"), [(1, 16), (4, 4), (10, 1)])
+async def test_few_clients_use_the_capacity_of_all_masters(
+    cluster: Cluster, clients: int, each: int, kind: str
+) -> None:
+    async with callers(cluster, clients, each, kind):
+        assert min(await utilizations(cluster.masters)) > 0.85
+
+
+async def test_a_slow_master_holds_up_no_other_and_gets_its_share_back(cluster: Cluster) -> None:
+    cluster.leader.read_seconds = 10 * READ_SECONDS
+    async with callers(cluster, 2, 6):
+        assert min(await utilizations(cluster.masters[1:])) > 0.95
+        cluster.leader.read_seconds = READ_SECONDS
+        assert min(await utilizations(cluster.masters)) > 0.95
+
+
+@pytest.mark.parametrize("pause_seconds", [0.1, 20])
+async def test_a_light_user_avoids_a_slow_master_until_it_recovers(
+    cluster: Cluster, client: Client, pause_seconds: float
+) -> None:
+    async def reads_on_the_leader() -> int:
+        before = cluster.leader.reads
+        for _ in range(80):
+            await client.list("ada")
+            await asyncio.sleep(pause_seconds)
+        return cluster.leader.reads - before
+
+    for master in cluster.masters:
+        master.read_seconds = 0.5 if master is cluster.leader else 0.002
+    assert await reads_on_the_leader() <= 2
+    cluster.leader.read_seconds = 0.002
+    assert await reads_on_the_leader() > 30
+
+
+@pytest.mark.parametrize("kind", READS)
+@pytest.mark.parametrize("shedding", [1, 2])
+async def test_no_read_fails_while_one_master_has_capacity(cluster: Cluster, kind: str, shedding: int) -> None:
+    for master in cluster.masters[:shedding]:
+        master.is_shedding = True
+    async with callers(cluster, 1, 1, kind, pause_seconds=0.1):
+        await asyncio.sleep(30)
+    assert len(cluster.read_deadlines) < 1.1 * sum(master.reads for master in cluster.masters)
+
+
+async def test_a_client_that_becomes_idle_returns_to_the_leader_and_two_links(cluster: Cluster, client: Client) -> None:
+    usual = client.connected
+    await asyncio.gather(*(client.list("ada") for _ in range(100)))
+    assert len(client.connected) > LINKS
+    for _ in range(150):
+        before = cluster.leader.reads
+        await client.list("ada")
+        await asyncio.sleep(1)
+    assert (client.connected, cluster.leader.reads) == (usual, before + 1)
+
+
+# -- a replica never lowers throughput ---------------------------------------------------------------------------------
+
+
+async def test_replicas_shield_the_voters_only_while_they_keep_up(cluster: Cluster, replicas: list[Master]) -> None:
+    async with callers(cluster, 2, 2, pause_seconds=8 * READ_SECONDS):
+        await asyncio.sleep(SETTLE_SECONDS)
+        assert not any(master.reads for master in cluster.masters)
+        async with callers(cluster, 4, 8):
+            assert min(await utilizations([*cluster.masters, *replicas])) > 0.9
+        assert not any(await utilizations(cluster.masters, spillover.HOLD_SECONDS + SETTLE_SECONDS))
+
+
+async def test_the_first_replica_adds_its_capacity_without_a_dip(cluster: Cluster, replicas: list[Master]) -> None:
+    for replica in replicas:
+        await replica.kill()
+    async with callers(cluster, 4, 8):
+        await asyncio.sleep(SETTLE_SECONDS)
+        await replicas[0].start()
+        assert min(await utilizations(cluster.masters, 0)) > 0.95
+        assert min(await utilizations([*cluster.masters, replicas[0]], 0)) > 0.95
+
+
+async def test_the_voters_help_the_last_replica(cluster: Cluster, replicas: list[Master]) -> None:
+    async with callers(cluster, 4, 8, pause_seconds=32 / (1.2 * CAPACITY)):
+        await replicas[1].kill()
+        assert sum(await utilizations([*cluster.masters, replicas[0]])) > 1.05
+
+
+# -- health checks do not amplify load ---------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("kind", READS)
+@pytest.mark.parametrize("pause_seconds", [0, 1])
+async def test_slow_reads_cause_few_health_checks(cluster: Cluster, kind: str, pause_seconds: float) -> None:
+    master, *others = cluster.masters
+    for other in others:
+        await other.kill()
+    master.read_seconds = 0.15
+    async with callers(cluster, 10, 1, kind, pause_seconds):
+        await asyncio.sleep(SETTLE_SECONDS)
+        master.health_checks = master.reads = 0
+        await asyncio.sleep(15)
+    assert master.health_checks < 0.1 * master.reads
+
+
+async def after_slow_reads(cluster: Cluster, client: Client) -> None:
+    """Teach the client that each of its masters needs most of a second for a read."""
+    await cluster.met_by(client)
+    for master in cluster.masters:
+        master.read_seconds = 0.8
+    for _ in range(4):
+        await asyncio.gather(*(client.history("bob", only=[address]) for address in client.connected))
+    for master in cluster.masters:
+        master.read_seconds = 0
+
+
+@pytest.mark.parametrize("kind", READS)
+@pytest.mark.parametrize("deadline_seconds", [1, 10])
+async def test_reads_leave_a_slow_master_that_hangs_before_their_deadline(
+    cluster: Cluster, kind: str, deadline_seconds: float
+) -> None:
+    async with Client(cluster.router_addresses, limits=Limits(deadline_seconds)) as client:
+        await after_slow_reads(cluster, client)
+        cluster.leader.hang()
+        with takes(Limits().try_seconds, timing.MAX_PATIENCE_SECONDS):
+            await asyncio.gather(*(READS[kind](client) for _ in range(4)))
+
+
+async def test_callers_that_give_up_early_still_reveal_a_hang(cluster: Cluster, client: Client) -> None:
+    await after_slow_reads(cluster, client)
+    cluster.leader.hang()
+    before = cluster.leader.health_checks
+    for _ in range(5):
+        with suppress(TimeoutError):
+            await asyncio.wait_for(asyncio.gather(*(client.list("ada") for _ in range(20))), 0.5)
+        await asyncio.sleep(0.01)
+    assert cluster.leader.health_checks > before
