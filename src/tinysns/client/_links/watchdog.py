@@ -6,6 +6,7 @@ So a busy server that still answers anything keeps its clients.
 
 A saturated master must not get a health check for each slow read. Like TCP's retransmission timeout, the *patience*
 with calls therefore grows to a multiple of the silence that an answer has ended, and shrinks again with quick answers.
+Like the timeout, it expires if no answer renews it.
 
 The watchdog watches connections, not timelines. A timeout for each timeline would cancel slow openings and repeat them,
 which makes them slower. gRPC's keepalive is no substitute: the client chooses its pace, and it does not notice a master
@@ -94,7 +95,10 @@ class Watchdog:
         self._call_seconds = seconds
         self._max_patience_seconds = min(timing.MAX_PATIENCE_SECONDS, _DEADLINE_SHARE * (deadline_seconds or math.inf))
         if self._answer_due == math.inf:
-            self._silent_since = self._alarm.now()
+            now = self._alarm.now()
+            if now - self._silent_since > timing.LEARNED_SECONDS + self._patience_seconds:
+                self._patience_seconds = 0.0
+            self._silent_since = now
         self._answer_due = min(self._answer_due, self._next_answer())
         self._plan()
 
