@@ -133,17 +133,13 @@ async def test_a_read_that_takes_long_is_made_once(cluster: Cluster, router: Rou
 
 
 async def test_a_burst_of_reads_waits_in_the_router(cluster: Cluster, client: CourseClient) -> None:
-    def received() -> int:
-        return sum(master.course_reads for master in cluster.masters)
-
-    for master in cluster.masters:
-        master.answers_reads.clear()
+    first = cluster.masters[0]
+    first.answers_reads.clear()
     calls = [client.call("List", "ann") for _ in range(3 * proxy.MAX_RUNNING_READS)]
-    await until(lambda: received() >= proxy.MAX_RUNNING_READS)
+    await until(lambda: first.course_reads >= proxy.MAX_RUNNING_READS)
     await round_trips(client.channel)
-    assert received() == proxy.MAX_RUNNING_READS
-    for master in cluster.masters:
-        master.answers_reads.set()
+    assert first.course_reads == proxy.MAX_RUNNING_READS
+    first.answers_reads.set()
     await asyncio.gather(*calls)
 
 

@@ -46,7 +46,7 @@ class Proxy:
         to_master = opener_to_members(routing.settings.tls, routing.settings.members, MANY_CALLS)
         self._limits = Limits(deadline_seconds=math.inf)
         self._waits = Waits(None, self._limits.notice_seconds)
-        self._pool = Pool(tasks, self._limits.try_seconds, to_master, keeps_all=True)
+        self._pool = Pool(tasks, self._limits.try_seconds, to_master, is_of_router=True)
         self._picker = Picker(self._pool)
         self._wanted = False
         self._connected = asyncio.Event()

@@ -91,7 +91,9 @@ class Picker:
     async def pick_for_read(self, work: Work, waiting: Waiting) -> Link:
         await self._reach_homes(work)
         other = await self._wait_for_link(work, waiting)
-        return self._least_loaded(work, self._choice.read_from) or other
+        # Course clients stay with the Available master, unless their timelines have left it too.
+        masters = self._choice.homes if self.pool.is_of_router else self._choice.read_from
+        return self._least_loaded(work, masters) or other
 
     async def reroute(
         self, work: Work, link: Link, error: Failure, only: Collection[str] = (), *, has_deadline: bool

@@ -49,16 +49,16 @@ class Pool:
 
     `try_seconds`: the shortest timeout.
     `to_master`: opens a channel to a master.
-    `keeps_all`: keep links to all masters, as routers do.
+    `is_of_router`: whether this client serves course clients. It then keeps links to all masters.
     """
 
     def __init__(
-        self, tasks: Tasks, try_seconds: float, to_master: Opener = open_channel, *, keeps_all: bool = False
+        self, tasks: Tasks, try_seconds: float, to_master: Opener = open_channel, *, is_of_router: bool = False
     ) -> None:
         self.timeout = Timeout(try_seconds, lambda: asyncio.get_running_loop().time(), self._is_alone)
         self._tasks = tasks
         self._to_master = to_master
-        self._keeps_all = keeps_all
+        self.is_of_router = is_of_router
         self._links: dict[str, Link] = {}
         self.links: Mapping[str, Link] = self._links
         """Those that are connected or connecting, by address."""
@@ -194,7 +194,7 @@ class Pool:
 
     def wanted(self) -> list[str]:
         """Return the masters to keep links to, the most important one first."""
-        if self._keeps_all:
+        if self.is_of_router:
             return [address for address in self.route.order if address not in self._paused]
         links = self._links.values()
         max_homes = len(self.order) if sum(link.timelines for link in links) > pace.FEW_CLIENTS else LINKS
@@ -263,7 +263,7 @@ class Pool:
                 for address in self.wanted():
                     self._dial(address)
             self._close_idle()
-            has_more = len(self._links) > max(LINKS, len(self.wanted())) and not self._keeps_all
+            has_more = len(self._links) > max(LINKS, len(self.wanted())) and not self.is_of_router
             await self.changed(timing.IDLE_LINK_SECONDS if has_more else None)
 
     async def _wait_for_turn(self) -> None:
