@@ -72,12 +72,12 @@ async def replicas(cluster: Cluster) -> AsyncIterator[list[Master]]:
 
     async def report(master: Master) -> None:
         master.read_seconds = READ_SECONDS
-        meter = Meter(lambda: Totals(master.busy_seconds, 0, master.reads, 0, 0), now())
+        meter = Meter(lambda: Totals(master.busy_seconds, 0, master.reads, 0), now())
         while True:
             used = meter.read(now())
             state = MasterState(
                 name=master.name, incarnation=1, serving=master.alive, term=1, leader=cluster.leader.address,
-                cluster_id="c", utilization=used.total, read_utilization=used.of_reads,
+                cluster_id="c", utilization=used.share, read_rate=used.read_rate,
             )  # fmt: skip
             routing.table.record(KnownMaster(address=master.address, state=state), 1, now())
             cluster.tell_routers()
@@ -226,3 +226,12 @@ async def test_callers_that_give_up_early_still_reveal_a_hang(cluster: Cluster, 
             await asyncio.wait_for(asyncio.gather(*(client.list("ada") for _ in range(20))), 0.5)
         await asyncio.sleep(0.01)
     assert cluster.leader.health_checks > before
+
+
+@pytest.mark.parametrize("kind", READS)
+async def test_slow_reads_long_ago_do_not_delay_a_failover(cluster: Cluster, client: Client, kind: str) -> None:
+    await after_slow_reads(cluster, client)
+    await asyncio.sleep(10)
+    cluster.leader.hang()
+    with takes(2 * Limits().try_seconds, 3 * Limits().try_seconds):
+        await asyncio.gather(*(READS[kind](client) for _ in range(4)))

@@ -68,25 +68,26 @@ def test_reads_spill_over_at_once_and_timelines_only_for_a_crowd_that_stays_too_
     routing = new_routing(4, readers=1)
     replica, everyone = at(4), at(*VOTERS, 4)
 
-    def masters_at(second: float, of_replica: float, of_voters: float) -> tuple[list[str], list[str]]:
-        report(routing, *VOTERS, seconds=second, utilization=1.0, read_utilization=of_voters)
-        report(routing, 4, seconds=second, utilization=of_replica, clients=clients)
+    def masters_at(second: float, utilization: float, rate: float, voters_rate: float) -> tuple[list[str], list[str]]:
+        report(routing, *VOTERS, seconds=second, utilization=1.0, read_rate=voters_rate)
+        report(routing, 4, seconds=second, utilization=utilization, read_rate=rate, clients=clients)
         return routing.read_from(), routing.spread()
 
-    assert masters_at(0, 0.7, 0) == (replica, replica), "the voters are busy only with writes"
-    assert masters_at(1, 1.0, 0) == (everyone, replica), "a crowd may only be connecting"
+    report(routing, 4)
+    assert masters_at(0, 0.1, 10, 400) == (replica, replica), "these reads ignore the route"
+    assert masters_at(1, 1.0, 400, 0) == (everyone, replica), "a crowd may only be connecting"
     shared = everyone, everyone if clients > FEW_CLIENTS else replica
-    assert masters_at(1 + 2 * crowd_seconds(clients), 1.0, 0) == shared
-    assert masters_at(100, 0.17, 0.17) == masters_at(200, 0.17, 0.17) == shared, "the replica would be nearly full"
-    assert masters_at(201, 0.1, 0.1) == shared
-    assert masters_at(201 + HOLD_SECONDS, 0.1, 0.1) == (replica, replica)
+    assert masters_at(1 + 2 * crowd_seconds(clients), 1.0, 400, 0) == shared
+    assert masters_at(100, 0.3, 70, 70) == masters_at(200, 0.3, 70, 70) == shared, "the replica would be nearly full"
+    assert masters_at(201, 0.25, 50, 50) == shared
+    assert masters_at(201 + HOLD_SECONDS, 0.25, 50, 50) == (replica, replica), "it has served twice as many"
 
 
 @pytest.mark.parametrize(("of_voters", "hosts"), [(0.1, (4,)), (0.5, (*VOTERS, 4))])
 def test_the_first_replica_takes_over_a_crowd_only_if_it_can_keep_up(of_voters: float, hosts: tuple[int, ...]) -> None:
     routing = new_routing(4, readers=1)
     for second in (0, 100):
-        report(routing, *VOTERS, seconds=second, read_utilization=of_voters, clients=300)
+        report(routing, *VOTERS, seconds=second, utilization=of_voters, read_rate=400 * of_voters, clients=300)
     report(routing, 4, seconds=101)
     assert routing.spread() == routing.read_from() == at(*hosts)
 

@@ -149,7 +149,7 @@ class Master:
         await server.start(plain, (*services.names, _SERVICE), settings.me.tls)
         self._tasks.start("replica", replica.run())
         services.counters.on_streams = self._streams_changed
-        self._meter = Meter(partial(_totals, replica, services), time.monotonic())
+        self._meter = Meter(partial(_totals, services), time.monotonic())
         self._router_links.start(self._tasks)
         self._tasks.start("report", self._report(replica, server))
         metrics.serve(settings.metrics, service.figures)
@@ -220,8 +220,8 @@ class Master:
                 term=view.term,
                 open_streams=self._services.counters.open_streams,
                 clients=sum(counts for feed, counts in self._services.timelines.beating.items() if feed.numbers),
-                utilization=utilization.total,
-                read_utilization=utilization.of_reads,
+                utilization=utilization.share,
+                read_rate=utilization.read_rate,
                 cluster_id=self._cluster_id,
                 applied_index=replica.applied_index,
                 rank=list(names).index(settings.node) + 1,
@@ -235,11 +235,10 @@ class Master:
         )
 
 
-def _totals(replica: Replica, services: Services) -> Totals:
+def _totals(services: Services) -> Totals:
     return Totals(
         busy_seconds=busy_seconds(),
         slot_seconds=services.reads.load.slot_seconds,
         reads=services.counters.local_reads,
         deliveries=services.counters.posts_delivered,
-        entries=replica.applied_index,
     )

@@ -1,4 +1,4 @@
-"""Measure how much of its capacity a master uses, and how much of that goes to reads (router/spillover.py).
+"""Measure how much of its capacity a master uses, and how many reads it serves with that (router/spillover.py).
 
 A master can use about one core, so its utilization is its CPU time plus the time for which its event loop waits for a
 processor. That wait reveals a CPU quota or a busy neighbour. Reads that are limited by the disk use little CPU time,
@@ -11,9 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 MIN_SAMPLE_SECONDS = 1.0
-# CPU time relative to a page, from "Size a cluster" in docs/figures.md. These only divide the measured utilization.
-_DELIVERY_COST = 0.05
-_ENTRY_COST = 0.5
+_DELIVERY_COST = 0.05  # CPU time relative to a page, from "Size a cluster" in docs/figures.md
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,15 +22,12 @@ class Totals:
     slot_seconds: float
     reads: int
     deliveries: int
-    entries: int
 
 
 @dataclass(frozen=True, slots=True)
 class Utilization:
-    """Shares of a master's capacity, from 0 to 1."""
-
-    total: float = 0.0
-    of_reads: float = 0.0  # including deliveries
+    share: float = 0.0  # of a master's capacity, from 0 to 1
+    read_rate: float = 0.0  # per second, including deliveries
 
 
 class Meter:
@@ -63,7 +58,6 @@ def busy_seconds() -> float:
 
 
 def _between(old: Totals, new: Totals, seconds: float) -> Utilization:
-    total = min(1.0, max(new.busy_seconds - old.busy_seconds, new.slot_seconds - old.slot_seconds) / seconds)
-    reading = new.reads - old.reads + _DELIVERY_COST * (new.deliveries - old.deliveries)
-    writing = _ENTRY_COST * (new.entries - old.entries)
-    return Utilization(total, total * reading / (reading + writing) if reading else 0.0)
+    share = min(1.0, max(new.busy_seconds - old.busy_seconds, new.slot_seconds - old.slot_seconds) / seconds)
+    reads = new.reads - old.reads + _DELIVERY_COST * (new.deliveries - old.deliveries)
+    return Utilization(share, reads / seconds)

@@ -69,7 +69,7 @@ class RoutingServer:
             sum(m.state.serving for m in masters),
             "Masters that it can send clients to, and that serve",
         )
-        yield Figure("tinysns_router_readers", len(table.readers()), "Readers that it sends timelines and pages to")
+        yield Figure("tinysns_router_readers", len(table.readers()), "Read replicas that it sends clients to")
         configured = sum(not member.votes for member in self._settings.members)
         yield Figure("tinysns_router_configured_readers", configured, "Readers in its settings")
         yield Figure("tinysns_router_leader_known", table.leader != "", "1 if it knows the leader")

@@ -1,8 +1,13 @@
 """Decide whether the read replicas can serve all reads, or whether reads spill over to the voters.
 
-The signal is the *demand*: the utilization that the busiest replica would have if the replicas also took over the
-voters' reads. Since it does not depend on where the reads currently go, a spillover does not end by its own success,
-routers agree without coordination, and a replica that joins a loaded cluster gets only its share.
+A spillover starts when a replica is nearly saturated. Load on a voter starts none, because it may come from clients
+that ignore the route, and the others must not be sent after them.
+
+The replicas' utilization cannot end a spillover, which lowers it. So the end depends on the *demand*: the read rate of
+all masters, as a share of what the replicas can serve. Their capacity is the best rate per utilization seen during the
+spillover, since reads cost more at a low rate. If it is too optimistic, the next spillover measures it again.
+
+Without a replica, the voters stand in for the first one, so that it gets only its share when it joins a loaded cluster.
 
 This module has no clock and no IO. Callers pass monotonic times.
 """
@@ -12,16 +17,9 @@ from collections.abc import Sequence
 
 from tinysns.wire.v1.router_pb2 import KnownMaster
 
-START_DEMAND = 0.8
+START_UTILIZATION = 0.8
 END_DEMAND = 0.6
 HOLD_SECONDS = 30.0  # a spillover ends when the demand has stayed below END_DEMAND for this long
-
-
-def demand(masters: Sequence[KnownMaster]) -> float:
-    """Without a replica among `masters`, return the demand for the first one."""
-    replicas = [master.state.utilization for master in masters if master.reader]
-    of_voters = sum(master.state.read_utilization for master in masters if not master.reader)
-    return max(replicas, default=0.0) + of_voters / max(1, len(replicas))
 
 
 class Spillover:
@@ -30,10 +28,18 @@ class Spillover:
         """whether the voters share the pages, lists and histories"""
         self.of_timelines = False
         """whether they also share the live timelines of a crowd"""
+        self._capacity = 0.0  # of one replica, as a read rate
         self._began_at = self._needed_at = -math.inf
 
-    def update(self, demand: float, crowd_seconds: float, now: float) -> None:
-        if demand > (END_DEMAND if self.of_reads else START_DEMAND):
+    def update(self, masters: Sequence[KnownMaster], crowd_seconds: float, now: float) -> None:
+        replicas = [master.state for master in masters if master.reader]
+        voters = [master.state for master in masters if not master.reader]
+        seen = max((one.read_rate / one.utilization for one in replicas or voters if one.utilization), default=0.0)
+        self._capacity = max(seen, self._capacity) if self.of_reads else seen
+        read_rate = sum(master.state.read_rate for master in masters)
+        is_demand_high = read_rate > END_DEMAND * self._capacity * max(1, len(replicas))
+        is_saturated = any(replica.utilization > START_UTILIZATION for replica in replicas)
+        if is_saturated or (is_demand_high and (self.of_reads or not replicas)):
             if not self.of_reads:
                 self.of_reads = True
                 self._began_at = now

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 
 from tinysns.domain import pace
 from tinysns.router.reports import agreed_leader, check_report
-from tinysns.router.spillover import Spillover, demand
+from tinysns.router.spillover import Spillover
 from tinysns.runtime.settings import Member
 from tinysns.wire.v1 import router_pb2 as pb
 
@@ -191,7 +191,7 @@ class Table:
         self.clients = sum(r.state.clients for r in reports)
         self.is_crowded = sum(r.state.open_streams for r in reports) > pace.FEW_CLIENTS
         self.leader = leader if any(r.address == leader for r in self._connected) else ""
-        self.spillover.update(demand(fit), pace.crowd_seconds(self.clients), self._reported_at)
+        self.spillover.update(fit, pace.crowd_seconds(self.clients), self._reported_at)
         # Only thresholds of the load count, or each report would cost a new route for every client.
         load = self.is_crowded, self.spillover.of_reads, self.spillover.of_timelines
         serving = [(r.address, r.state.serving) for r in self._connected]

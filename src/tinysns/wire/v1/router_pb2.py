@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1ctinysns/wire/v1/router.proto\x12\ntinysns.v1\"?\n\x07Message\x12\x0c\n\x04text\x18\x01 \x01(\t\x12&\n\x05state\x18\x02 \x01(\x0b\x32\x17.tinysns.v1.MasterState\";\n\x08Response\x12\"\n\x06result\x18\x01 \x01(\x0e\x32\x12.tinysns.v1.Result\x12\x0b\n\x03msg\x18\x02 \x01(\t\"\xa7\x02\n\x0bMasterState\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0bincarnation\x18\x02 \x01(\x04\x12\x0f\n\x07serving\x18\x03 \x01(\x08\x12\x0e\n\x06leader\x18\x04 \x01(\t\x12\x0c\n\x04term\x18\x05 \x01(\x04\x12\x14\n\x0copen_streams\x18\x06 \x01(\r\x12\x12\n\ncluster_id\x18\x07 \x01(\t\x12\x0c\n\x04rank\x18\x08 \x01(\r\x12(\n\nlost_peers\x18\t \x03(\x0b\x32\x14.tinysns.v1.LostPeer\x12\r\n\x05slave\x18\n \x01(\t\x12\x15\n\rapplied_index\x18\x0b \x01(\x04\x12\x0f\n\x07\x63lients\x18\x0c \x01(\r\x12\x13\n\x0butilization\x18\r \x01(\x02\x12\x18\n\x10read_utilization\x18\x0e \x01(\x02\"-\n\x08LostPeer\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0bincarnation\x18\x02 \x01(\x04\"V\n\x0cRouteRequest\x12\x0c\n\x04stay\x18\x01 \x01(\t\x12\x12\n\nheartbeats\x18\x02 \x01(\x08\x12\x0e\n\x06router\x18\x03 \x01(\t\x12\x14\n\x0conly_loss_of\x18\x04 \x01(\t\"\xfa\x01\n\x05Route\x12\x0f\n\x07primary\x18\x01 \x01(\t\x12\x0f\n\x07\x62\x61\x63kups\x18\x02 \x03(\t\x12\x0e\n\x06leader\x18\x03 \x01(\t\x12\x0c\n\x04term\x18\x04 \x01(\x04\x12\x0f\n\x07routers\x18\x05 \x03(\t\x12\x0e\n\x06policy\x18\x06 \x01(\t\x12\x0c\n\x04\x64\x65\x61\x64\x18\x07 \x03(\t\x12\x11\n\tlog_index\x18\x08 \x01(\x04\x12\x0f\n\x07\x63lients\x18\t \x01(\r\x12\x14\n\x0cheartbeat_ms\x18\n \x01(\r\x12\x0f\n\x07readers\x18\x0b \x03(\t\x12\x0e\n\x06spread\x18\x0c \x03(\t\x12\x14\n\x0clocal_master\x18\r \x01(\t\x12\x11\n\tread_from\x18\x0e \x03(\t\" \n\x0eMastersRequest\x12\x0e\n\x06router\x18\x01 \x01(\t\"\xed\x01\n\x07Masters\x12(\n\x07masters\x18\x01 \x03(\x0b\x32\x17.tinysns.v1.KnownMaster\x12\x1e\n\x16router_started_unix_ns\x18\x02 \x01(\x04\x12\x12\n\nrouter_pid\x18\x03 \x01(\r\x12\x13\n\x0brouter_name\x18\x04 \x01(\t\x12\x0f\n\x07routers\x18\x05 \x03(\t\x12/\n\x06slaves\x18\x06 \x03(\x0b\x32\x1f.tinysns.v1.Masters.SlavesEntry\x1a-\n\x0bSlavesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"i\n\x0bKnownMaster\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12&\n\x05state\x18\x02 \x01(\x0b\x32\x17.tinysns.v1.MasterState\x12\x11\n\tconnected\x18\x03 \x01(\x08\x12\x0e\n\x06reader\x18\x04 \x01(\x08*1\n\x06Result\x12\x0b\n\x07SUCCESS\x10\x00\x12\r\n\tNOT_FOUND\x10\x01\x12\x0b\n\x07REFUSED\x10\x02\x32\xf1\x02\n\x06Router\x12\x38\n\tAddMaster\x12\x13.tinysns.v1.Message\x1a\x14.tinysns.v1.Response\"\x00\x12;\n\x0cGetAvailable\x12\x13.tinysns.v1.Message\x1a\x14.tinysns.v1.Response\"\x00\x12:\n\x08\x44ualPing\x12\x13.tinysns.v1.Message\x1a\x13.tinysns.v1.Message\"\x00(\x01\x30\x01\x12\x39\n\x08GetRoute\x12\x18.tinysns.v1.RouteRequest\x1a\x11.tinysns.v1.Route\"\x00\x12\x38\n\x05Watch\x12\x18.tinysns.v1.RouteRequest\x1a\x11.tinysns.v1.Route\"\x00\x30\x01\x12?\n\nGetMasters\x12\x1a.tinysns.v1.MastersRequest\x1a\x13.tinysns.v1.Masters\"\x00\x42\x17Z\x15tinysns/wire/v1;snsv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1ctinysns/wire/v1/router.proto\x12\ntinysns.v1\"?\n\x07Message\x12\x0c\n\x04text\x18\x01 \x01(\t\x12&\n\x05state\x18\x02 \x01(\x0b\x32\x17.tinysns.v1.MasterState\";\n\x08Response\x12\"\n\x06result\x18\x01 \x01(\x0e\x32\x12.tinysns.v1.Result\x12\x0b\n\x03msg\x18\x02 \x01(\t\"\xa0\x02\n\x0bMasterState\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0bincarnation\x18\x02 \x01(\x04\x12\x0f\n\x07serving\x18\x03 \x01(\x08\x12\x0e\n\x06leader\x18\x04 \x01(\t\x12\x0c\n\x04term\x18\x05 \x01(\x04\x12\x14\n\x0copen_streams\x18\x06 \x01(\r\x12\x12\n\ncluster_id\x18\x07 \x01(\t\x12\x0c\n\x04rank\x18\x08 \x01(\r\x12(\n\nlost_peers\x18\t \x03(\x0b\x32\x14.tinysns.v1.LostPeer\x12\r\n\x05slave\x18\n \x01(\t\x12\x15\n\rapplied_index\x18\x0b \x01(\x04\x12\x0f\n\x07\x63lients\x18\x0c \x01(\r\x12\x13\n\x0butilization\x18\r \x01(\x02\x12\x11\n\tread_rate\x18\x0e \x01(\x02\"-\n\x08LostPeer\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0bincarnation\x18\x02 \x01(\x04\"V\n\x0cRouteRequest\x12\x0c\n\x04stay\x18\x01 \x01(\t\x12\x12\n\nheartbeats\x18\x02 \x01(\x08\x12\x0e\n\x06router\x18\x03 \x01(\t\x12\x14\n\x0conly_loss_of\x18\x04 \x01(\t\"\xfa\x01\n\x05Route\x12\x0f\n\x07primary\x18\x01 \x01(\t\x12\x0f\n\x07\x62\x61\x63kups\x18\x02 \x03(\t\x12\x0e\n\x06leader\x18\x03 \x01(\t\x12\x0c\n\x04term\x18\x04 \x01(\x04\x12\x0f\n\x07routers\x18\x05 \x03(\t\x12\x0e\n\x06policy\x18\x06 \x01(\t\x12\x0c\n\x04\x64\x65\x61\x64\x18\x07 \x03(\t\x12\x11\n\tlog_index\x18\x08 \x01(\x04\x12\x0f\n\x07\x63lients\x18\t \x01(\r\x12\x14\n\x0cheartbeat_ms\x18\n \x01(\r\x12\x0f\n\x07readers\x18\x0b \x03(\t\x12\x0e\n\x06spread\x18\x0c \x03(\t\x12\x14\n\x0clocal_master\x18\r \x01(\t\x12\x11\n\tread_from\x18\x0e \x03(\t\" \n\x0eMastersRequest\x12\x0e\n\x06router\x18\x01 \x01(\t\"\xed\x01\n\x07Masters\x12(\n\x07masters\x18\x01 \x03(\x0b\x32\x17.tinysns.v1.KnownMaster\x12\x1e\n\x16router_started_unix_ns\x18\x02 \x01(\x04\x12\x12\n\nrouter_pid\x18\x03 \x01(\r\x12\x13\n\x0brouter_name\x18\x04 \x01(\t\x12\x0f\n\x07routers\x18\x05 \x03(\t\x12/\n\x06slaves\x18\x06 \x03(\x0b\x32\x1f.tinysns.v1.Masters.SlavesEntry\x1a-\n\x0bSlavesEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"i\n\x0bKnownMaster\x12\x0f\n\x07\x61\x64\x64ress\x18\x01 \x01(\t\x12&\n\x05state\x18\x02 \x01(\x0b\x32\x17.tinysns.v1.MasterState\x12\x11\n\tconnected\x18\x03 \x01(\x08\x12\x0e\n\x06reader\x18\x04 \x01(\x08*1\n\x06Result\x12\x0b\n\x07SUCCESS\x10\x00\x12\r\n\tNOT_FOUND\x10\x01\x12\x0b\n\x07REFUSED\x10\x02\x32\xf1\x02\n\x06Router\x12\x38\n\tAddMaster\x12\x13.tinysns.v1.Message\x1a\x14.tinysns.v1.Response\"\x00\x12;\n\x0cGetAvailable\x12\x13.tinysns.v1.Message\x1a\x14.tinysns.v1.Response\"\x00\x12:\n\x08\x44ualPing\x12\x13.tinysns.v1.Message\x1a\x13.tinysns.v1.Message\"\x00(\x01\x30\x01\x12\x39\n\x08GetRoute\x12\x18.tinysns.v1.RouteRequest\x1a\x11.tinysns.v1.Route\"\x00\x12\x38\n\x05Watch\x12\x18.tinysns.v1.RouteRequest\x1a\x11.tinysns.v1.Route\"\x00\x30\x01\x12?\n\nGetMasters\x12\x1a.tinysns.v1.MastersRequest\x1a\x13.tinysns.v1.Masters\"\x00\x42\x17Z\x15tinysns/wire/v1;snsv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -34,28 +34,28 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._serialized_options = b'Z\025tinysns/wire/v1;snsv1'
   _globals['_MASTERS_SLAVESENTRY']._loaded_options = None
   _globals['_MASTERS_SLAVESENTRY']._serialized_options = b'8\001'
-  _globals['_RESULT']._serialized_start=1237
-  _globals['_RESULT']._serialized_end=1286
+  _globals['_RESULT']._serialized_start=1230
+  _globals['_RESULT']._serialized_end=1279
   _globals['_MESSAGE']._serialized_start=44
   _globals['_MESSAGE']._serialized_end=107
   _globals['_RESPONSE']._serialized_start=109
   _globals['_RESPONSE']._serialized_end=168
   _globals['_MASTERSTATE']._serialized_start=171
-  _globals['_MASTERSTATE']._serialized_end=466
-  _globals['_LOSTPEER']._serialized_start=468
-  _globals['_LOSTPEER']._serialized_end=513
-  _globals['_ROUTEREQUEST']._serialized_start=515
-  _globals['_ROUTEREQUEST']._serialized_end=601
-  _globals['_ROUTE']._serialized_start=604
-  _globals['_ROUTE']._serialized_end=854
-  _globals['_MASTERSREQUEST']._serialized_start=856
-  _globals['_MASTERSREQUEST']._serialized_end=888
-  _globals['_MASTERS']._serialized_start=891
-  _globals['_MASTERS']._serialized_end=1128
-  _globals['_MASTERS_SLAVESENTRY']._serialized_start=1083
-  _globals['_MASTERS_SLAVESENTRY']._serialized_end=1128
-  _globals['_KNOWNMASTER']._serialized_start=1130
-  _globals['_KNOWNMASTER']._serialized_end=1235
-  _globals['_ROUTER']._serialized_start=1289
-  _globals['_ROUTER']._serialized_end=1658
+  _globals['_MASTERSTATE']._serialized_end=459
+  _globals['_LOSTPEER']._serialized_start=461
+  _globals['_LOSTPEER']._serialized_end=506
+  _globals['_ROUTEREQUEST']._serialized_start=508
+  _globals['_ROUTEREQUEST']._serialized_end=594
+  _globals['_ROUTE']._serialized_start=597
+  _globals['_ROUTE']._serialized_end=847
+  _globals['_MASTERSREQUEST']._serialized_start=849
+  _globals['_MASTERSREQUEST']._serialized_end=881
+  _globals['_MASTERS']._serialized_start=884
+  _globals['_MASTERS']._serialized_end=1121
+  _globals['_MASTERS_SLAVESENTRY']._serialized_start=1076
+  _globals['_MASTERS_SLAVESENTRY']._serialized_end=1121
+  _globals['_KNOWNMASTER']._serialized_start=1123
+  _globals['_KNOWNMASTER']._serialized_end=1228
+  _globals['_ROUTER']._serialized_start=1282
+  _globals['_ROUTER']._serialized_end=1651
 # @@protoc_insertion_point(module_scope)

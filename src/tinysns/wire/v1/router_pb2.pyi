@@ -33,7 +33,7 @@ class Response(_message.Message):
     def __init__(self, result: _Optional[_Union[Result, str]] = ..., msg: _Optional[str] = ...) -> None: ...
 
 class MasterState(_message.Message):
-    __slots__ = ("name", "incarnation", "serving", "leader", "term", "open_streams", "cluster_id", "rank", "lost_peers", "slave", "applied_index", "clients", "utilization", "read_utilization")
+    __slots__ = ("name", "incarnation", "serving", "leader", "term", "open_streams", "cluster_id", "rank", "lost_peers", "slave", "applied_index", "clients", "utilization", "read_rate")
     NAME_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     SERVING_FIELD_NUMBER: _ClassVar[int]
@@ -47,7 +47,7 @@ class MasterState(_message.Message):
     APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
     CLIENTS_FIELD_NUMBER: _ClassVar[int]
     UTILIZATION_FIELD_NUMBER: _ClassVar[int]
-    READ_UTILIZATION_FIELD_NUMBER: _ClassVar[int]
+    READ_RATE_FIELD_NUMBER: _ClassVar[int]
     name: str
     incarnation: int
     serving: bool
@@ -61,8 +61,8 @@ class MasterState(_message.Message):
     applied_index: int
     clients: int
     utilization: float
-    read_utilization: float
-    def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ..., serving: _Optional[bool] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., open_streams: _Optional[int] = ..., cluster_id: _Optional[str] = ..., rank: _Optional[int] = ..., lost_peers: _Optional[_Iterable[_Union[LostPeer, _Mapping]]] = ..., slave: _Optional[str] = ..., applied_index: _Optional[int] = ..., clients: _Optional[int] = ..., utilization: _Optional[float] = ..., read_utilization: _Optional[float] = ...) -> None: ...
+    read_rate: float
+    def __init__(self, name: _Optional[str] = ..., incarnation: _Optional[int] = ..., serving: _Optional[bool] = ..., leader: _Optional[str] = ..., term: _Optional[int] = ..., open_streams: _Optional[int] = ..., cluster_id: _Optional[str] = ..., rank: _Optional[int] = ..., lost_peers: _Optional[_Iterable[_Union[LostPeer, _Mapping]]] = ..., slave: _Optional[str] = ..., applied_index: _Optional[int] = ..., clients: _Optional[int] = ..., utilization: _Optional[float] = ..., read_rate: _Optional[float] = ...) -> None: ...
 
 class LostPeer(_message.Message):
     __slots__ = ("name", "incarnation")
