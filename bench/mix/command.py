@@ -1,7 +1,7 @@
 """Runs the mix, prints its table, and writes build/bench/mix.json and mix.svg."""
 
 import shutil
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 
 import click
@@ -20,8 +20,11 @@ from chaos.command import output_option
 @click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the benchmark works.")
 @click.option("--against", metavar="COMMIT", help="Also measure this commit's servers and library, from 0.6.0 on.")
 @click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Run the mix this often.")
+@click.option(
+    "--clients", type=click.IntRange(1), default=1, show_default=True, help="Divide the calls over so many clients."
+)
 @output_option("build/bench", "Keep the results, the graph and the clusters' data in this folder.", file_okay=False)
-def command(quick: bool, against: str | None, rounds: int, output: Path) -> None:
+def command(quick: bool, against: str | None, rounds: int, clients: int, output: Path) -> None:
     """Measure three masters on one core with a usual mix of calls, below and above their capacity.
 
     Of the calls, 60 % are pages of timelines, 27 % pages of authors, 10 % posts, 2 % follows and 1 % new timelines.
@@ -29,7 +32,7 @@ def command(quick: bool, against: str | None, rounds: int, output: Path) -> None
 
     Exit status: 4 the run could not start or finish.
     """
-    plan = measures.QUICK if quick else measures.Plan()
+    plan = replace(measures.QUICK if quick else measures.Plan(), clients=clients)
     folder = output.resolve() / "mix"
     checkouts = [checkout.ours(), *([checkout.against(against, click.echo)] if against else [])]
     sizes = Sizes(crowd=0, many_clients=0, course_clients=0, seed=plan.seed)
