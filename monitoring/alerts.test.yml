@@ -34,18 +34,26 @@ tests:
           - exp_labels: {severity: warning, instance: h2}
             exp_annotations: {summary: The master of h2 does not serve}
 
-  - name: One master is overloaded for half a minute, and later two are for longer
+  - name: Reads queue on two masters, and later writes do, which also delay the reads
     interval: 5s
     input_series:
-      - {series: 'tinysns_master_overloaded{instance="h1"}', values: '1x6 0x11 1x20'}
-      - {series: 'tinysns_master_overloaded{instance="h2"}', values: '0x18 1x20'}
+      - {series: 'tinysns_master_overloaded{instance="h1"}', values: '0 1x3 0x3'}
+      - {series: 'tinysns_master_overloaded{instance="h2"}', values: '0 1x7'}
+      - {series: 'tinysns_master_writes_overloaded{instance="h1"}', values: '0x4 1x3'}
     alert_rule_test:
-      - {eval_time: 2m, alertname: TinySNSOverloaded, exp_alerts: []}
-      - eval_time: 3m
+      - {eval_time: 4s, alertname: TinySNSOverloaded, exp_alerts: []}
+      - eval_time: 5s
         alertname: TinySNSOverloaded
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations: {summary: Clients want more reads than 2 of the masters can answer}
+      - {eval_time: 20s, alertname: TinySNSWritesOverloaded, exp_alerts: []}
+      - {eval_time: 25s, alertname: TinySNSOverloaded, exp_alerts: []}
+      - eval_time: 25s
+        alertname: TinySNSWritesOverloaded
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: Clients send more writes than the cluster can commit}
 
   - name: Of five voters and two readers, a reader fails, then a voter, and then another voter
     interval: 1m

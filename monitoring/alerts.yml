@@ -1,7 +1,7 @@
 # Alerts for Prometheus. The section "Alerts" in docs/operations.md explains each one.
 groups:
   - name: tinysns
-    interval: 5s  # as often as Prometheus reads the metrics; the default is one minute
+    interval: 1s  # so that an alert follows its scrape at once; the default is one minute
     rules:
       - alert: TinySNSNoLeader
         expr: absent(tinysns_master_leading == 1)  # also if no master answers
@@ -41,12 +41,17 @@ groups:
         annotations:
           summary: The cluster refuses posts, because its disks are nearly full
 
-      - alert: TinySNSOverloaded
-        expr: sum(tinysns_master_overloaded) > 0
-        for: 1m
+      - alert: TinySNSOverloaded  # this and the next one need no `for`, because masters report only sustained queueing
+        expr: sum(tinysns_master_overloaded) > 0 unless sum(tinysns_master_writes_overloaded) > 0
         labels: {severity: warning}
         annotations:
           summary: Clients want more reads than {{ $value }} of the masters can answer
+
+      - alert: TinySNSWritesOverloaded
+        expr: sum(tinysns_master_writes_overloaded) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Clients send more writes than the cluster can commit
 
       - alert: TinySNSProcessDown
         expr: up{job="tinysns"} == 0

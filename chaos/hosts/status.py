@@ -55,7 +55,7 @@ class ClusterView(ClusterStatus):
 
     def obstacles(self) -> str:
         """Return "", or the problems that keep a chaos run from continuing."""
-        found = (f for f in findings_of(self) if f.problem.code != Code.OVERLOADED)
+        found = (f for f in findings_of(self) if f.problem.code not in (Code.OVERLOADED, Code.WRITES_OVERLOADED))
         return "; ".join(f.sentence for f in found if not (f.spares_quorum and f.host in self.aside))
 
     def ready(self) -> "ClusterView":

@@ -26,6 +26,7 @@ from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Command, Outcome, Write
 from tinysns.local.ports import free_ports
 from tinysns.rpc.call_id import random_session
+from tinysns.rpc.calls import OVERLOAD_REPORT
 from tinysns.rpc.failures import CallFailed, abort
 from tinysns.rpc.server import Server
 from tinysns.service.timelines.news import Delivery, Ended
@@ -177,8 +178,9 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.course_reads = 0
         self.lists = 0
         self.health_checks = 0
+        self.overload_reports = 0
         self.is_shedding = False
-        self.read_seconds = 0.0  # of each page, list or opening; it serves one at a time
+        self.read_seconds = 0.0  # of each page, list, opening or further batch of stored posts; it serves one at a time
         self.reads = 0  # that it has served
         self.busy_seconds = 0.0
         self._processor = asyncio.Lock()
@@ -272,13 +274,16 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
             cursor = self.model.cursor
             yield sns_pb2.Posts(posts=posts, cursor=cursor)
             self.sent[request.user] += len(posts)
-        has_caught_up = False
+        has_caught_up = has_sent_posts = False
         while True:
             grown = self.model.grown
             # Now and then a batch begins before the cursor, as a real one that straddles it does.
             again = self.cluster.random.choice((0, 0, 0, 1)) if self.cluster.unruly else 0
-            posts = self.model.timeline(request.user, max(0, cursor - again), 50)
+            posts = self.model.timeline(request.user, max(0, cursor - again), self.cluster.batch_posts)
             if posts:
+                if has_sent_posts and not has_caught_up:
+                    await self._compute()
+                has_sent_posts = True
                 cursor = posts[-1].position
                 yield sns_pb2.Posts(posts=posts)
                 self.sent[request.user] += len(posts)
@@ -323,6 +328,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
 
     async def GetUsers(self, request: sns_pb2.UsersRequest, context: Context) -> sns_pb2.UserPage:
         self.health_checks += request.limit == 1
+        self.overload_reports += OVERLOAD_REPORT in context.invocation_metadata()
         if self.cluster.is_older:
             await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
         await self._may_serve(context)
@@ -349,11 +355,15 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         if self.is_shedding:
             raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", "too much waits", FULL_SECONDS)
         await self.cluster.takes_reads.wait()
-        if seconds := self.read_seconds:
+        await self._compute()
+        self.reads += 1
+
+    async def _compute(self) -> None:
+        if self.read_seconds:
             async with self._processor:
+                seconds = self.read_seconds
                 await asyncio.sleep(seconds)
                 self.busy_seconds += seconds
-        self.reads += 1
 
     async def _may_serve(self, context: Context = None) -> None:
         await self.running.wait()
@@ -488,6 +498,7 @@ class Cluster:
         self.clients = 0  # that the routers report
         self.takes_reads = asyncio.Event()  # cleared: pages, lists and timelines wait, but health checks do not
         self.takes_reads.set()
+        self.batch_posts = 50  # of a timeline
         self.read_deadlines: list[float | None] = []  # of all pages, lists and timelines, in seconds
         self.spread: list[Master] = []  # without it, routes are those of release 0.3.0
         self.primary: Master | None = None  # under the policy `balanced`; None: `available`

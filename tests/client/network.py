@@ -268,6 +268,8 @@ class _Channel:
                 raise grpc.aio.UsageError("Channel is closed.")
             call = _Call(self, method, request_serializer or bytes, response_deserializer or bytes, request)
             call.metadata = tuple(metadata or ())
+            if header := dict(call.metadata).get("grpc-timeout"):
+                timeout = int(header.removesuffix("m")) / 1000
             if timeout is not None:
                 call.limit(timeout)
             if self._connection is not None:

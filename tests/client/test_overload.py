@@ -2,15 +2,19 @@
 
 import asyncio
 import math
+import random
+from contextlib import AsyncExitStack, suppress
+from statistics import median
+from unittest import mock
 
 import pytest
 
 from tests.client.double import FULL_SECONDS, NOWHERE, Cluster
-from tests.client.virtual_time import ROUND_TRIPS_SECONDS, takes
+from tests.client.virtual_time import ROUND_TRIPS_SECONDS, now, takes
 from tests.waiting import until
 from tinysns.client import Client, Definite, Limits, Reason, Session, Unreachable
 from tinysns.client._links import timing
-from tinysns.client._links.places import MAX_READS
+from tinysns.client._links.read_limit import MAX_READS
 
 pytestmark = pytest.mark.usefixtures("session")
 
@@ -93,7 +97,7 @@ async def test_closing_the_client_ends_the_waiting_reads_definitely(
     assert {type(error) for error in await reads} == {Definite}
 
 
-async def test_closing_a_timeline_ends_its_wait_for_a_place(cluster: Cluster, client: Client) -> None:
+async def test_closing_a_timeline_ends_its_wait_for_a_slot(cluster: Cluster, client: Client) -> None:
     cluster.takes_reads.clear()
     timelines = [client.timeline("ada") for _ in range(MAX_READS + 1)]
     *others, last = [asyncio.create_task(timeline.open()) for timeline in timelines]
@@ -117,3 +121,70 @@ async def test_only_an_overload_is_called_so(cluster: Cluster, client: Client, d
         await reads
     assert all(isinstance(error, Unreachable) for error in reads.result())
     assert any("overloaded" in str(error) for error in reads.result()) != is_outage
+
+
+async def test_a_chosen_master_that_returns_too_late_is_no_overload(cluster: Cluster, client: Client) -> None:
+    chosen = cluster.masters[1]
+    await chosen.kill()
+    reads = [client.history("ada", only=[chosen.address]) for _ in range(2 * MAX_READS)]
+    errors = asyncio.gather(*reads, return_exceptions=True)
+    await asyncio.sleep(Limits().deadline_seconds / 2)
+    cluster.takes_reads.clear()
+    await chosen.start()
+    assert all("no master has answered" in str(error) for error in await errors)
+    assert chosen.timelines
+
+
+@pytest.mark.seconds
+@pytest.mark.parametrize("clients", [1, 10])
+async def test_clients_hold_an_overload_back_and_recover_from_it(cluster: Cluster, clients: int) -> None:
+    """These masters never shed, so the clients must notice the overload by themselves."""
+    capacity, latencies = 60, list[float]()
+    for master in cluster.masters:
+        master.read_seconds = len(cluster.masters) / capacity
+
+    async def read(client: Client) -> None:
+        began = now()
+        with suppress(Unreachable):
+            await client.list("ada")
+            latencies.append(now() - began)
+
+    async def offer(load: float, seconds: float) -> list[float]:
+        """Return the latencies of the reads that have succeeded meanwhile."""
+        latencies.clear()
+        for _ in range(round(load * capacity * seconds)):
+            reads.create_task(read(random.choice(found)))
+            await asyncio.sleep(1 / (load * capacity))
+        return [*latencies]
+
+    async with AsyncExitStack() as stack, asyncio.TaskGroup() as reads:
+        found = [await stack.enter_async_context(Client(cluster.router_addresses)) for _ in range(clients)]
+        await offer(2, 40)
+        served = await offer(2, 10)
+        assert len(served) > 0.8 * 10 * capacity
+        assert median(served) < 3
+        await offer(0.5, 6)
+        assert max(await offer(0.5, 5)) < 0.5
+
+
+@pytest.mark.parametrize(("seconds", "is_reported"), [(1, False), (5, True)])
+async def test_a_client_reports_its_standing_queue_at_most_once_a_second(
+    cluster: Cluster, client: Client, seconds: float, is_reported: bool
+) -> None:
+    for master in cluster.masters:
+        master.read_seconds = 0.01
+    async with asyncio.TaskGroup() as reads:
+        for _ in range(360 * seconds):
+            reads.create_task(client.list("ada"))
+            await asyncio.sleep(1 / 360)
+    assert all(is_reported <= master.overload_reports <= is_reported * seconds for master in cluster.masters)
+
+
+@pytest.mark.real_grpc
+async def test_a_patched_wall_clock_changes_no_deadline(cluster: Cluster) -> None:
+    with mock.patch("time.time", return_value=1_600_000_000.0):
+        async with Client(cluster.router_addresses) as client:
+            for read in WITH_DEADLINE.values():
+                await read(client)
+    assert len(cluster.read_deadlines) == len(WITH_DEADLINE)
+    assert all(cluster.read_deadlines), "the master still gets each deadline"

@@ -12,6 +12,7 @@ from tests.waiting import until
 from tinysns.domain.writes import Answer, Command, Login, Outcome
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.rpc.failures import CallFailed
+from tinysns.service.counters import Counters
 from tinysns.service.course_backend import LocalSession
 
 
@@ -136,7 +137,7 @@ REFUSED, FULL = NotServing("no leader"), Overloaded("too much waits")
 
 async def write(submitter: Submitter, count: int = 1, seconds: float | None = None) -> None:
     ids = iter((100, 200, 300))
-    session = LocalSession(submitter, lambda: next(ids))
+    session = LocalSession(submitter, Counters(), lambda: next(ids))
     for _ in range(count):
         assert await session.write(Login("ann"), seconds) == DONE
 

@@ -9,12 +9,14 @@ import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
+from tinysns.client import Definite
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.local.ports import free_ports
 from tinysns.runtime import recent_log
@@ -85,6 +87,37 @@ async def test_prometheus_finds_what_the_dashboard_asks_for_and_no_alert_fires(
     assert {rule["health"] for rule in group["rules"]} == {"ok"}
 
 
+async def test_the_first_row_of_the_dashboard_shows_what_a_client_has_done(
+    service: LocalCluster, prometheus: str
+) -> None:
+    async def shown() -> dict[str, float]:
+        """Return the series of that row that are above 0, by their panel and legend."""
+        found = {}
+        panels = json.loads((MONITORING / "dashboard.json").read_text())["panels"]
+        for panel, target in ((p, t) for p in panels if p["gridPos"]["y"] == 0 for t in p["targets"]):
+            for series in ask(prometheus, "query", query=target["expr"].replace("$__rate_interval", "1m"))["result"]:
+                legend = target["legendFormat"].replace("{{instance}}", "").replace("{{", "{").replace("}}", "}")
+                if (value := float(series["value"][1])) > 0:
+                    found[f"{panel['title']}: {legend.format_map(series['metric'])}"] = value
+        return found
+
+    async def shows_everything() -> bool:
+        await client.user("ann").login()
+        await client.timeline_page("ann")
+        with pytest.raises(Definite):
+            await client.list("nobody")
+        with suppress(urllib.error.URLError):  # it is still starting
+            return (await shown()).keys() == expected
+        return False
+
+    expected = {"Requests: write", "Requests: posts_page", "Requests: list", "Errors: invalid", "Reads by master: "}
+    expected |= {f"Latency: {kind} {quantile}" for kind in ("read", "write") for quantile in ("p50", "p99")}
+    async with service.client() as client:
+        await until(shows_everything, f"the first row shows {expected}")
+    found = await shown()
+    assert found["Latency: read p50"] < found["Latency: read p99"]
+
+
 def test_all_metrics_are_documented_and_named_by_the_conventions(told: dict[str, str]) -> None:
     texts = [get(told[process]) for process in ("h1/router", "h1/slave", "h1/master")]
     assert dict(_HELP.findall("".join(texts))) == dict(_ROW.findall((REPOSITORY / "docs/reference.md").read_text()))
@@ -95,7 +128,7 @@ def test_all_metrics_are_documented_and_named_by_the_conventions(told: dict[str,
 def test_alerts_fire_when_they_should_and_name_a_remedy() -> None:
     subprocess.run([PROGRAMS / "promtool", "test", "rules", MONITORING / "alerts.test.yml"], check=True)
     (group,) = yaml.safe_load((MONITORING / "alerts.yml").read_text())["groups"]
-    assert group["interval"] == "5s", "by default Prometheus would look once a minute"
+    assert group["interval"] == "1s", "by default Prometheus would look once a minute"
     runbook = (REPOSITORY / "docs/operations.md").read_text()
     assert [rule["alert"] for rule in group["rules"]] == re.findall(r"^\| `(TinySNS\w+)` \|", runbook, re.MULTILINE)
 

@@ -11,10 +11,13 @@ import pytest
 from chaos.hosts.local_inventory import inventory_of
 from chaos.hosts.status import observe
 from tinysns.cli import causes
+from tinysns.cli.status_table import problem_lines
 from tinysns.client import Unreachable
+from tinysns.domain.advice import Place
 from tinysns.domain.problems import Code
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 from tinysns.operators.health import findings_of
+from tinysns.runtime.tasks import cancel
 
 pytestmark = pytest.mark.cluster
 
@@ -75,3 +78,33 @@ async def test_an_overload_is_reported_and_survives_the_kill_of_the_leader(
                 await asyncio.wait([flooding])
             assert [(await timeline.get(60)).text for _ in posted] == posted
         await until(is_healthy, "the overload has ended")
+
+
+async def test_too_many_writes_are_reported_without_advice_to_add_replicas(
+    make_service: Callable[..., LocalCluster],
+) -> None:
+    service = make_service()
+    service.start()
+    await service.ready()
+
+    async def write(name: str) -> None:
+        user = client.user(name)
+        await user.login()
+        while True:
+            await user.post(500 * [20 * "x"])
+
+    async def is_reported() -> bool:
+        status = await observe(inventory_of(service))
+        if [finding.problem.code for finding in findings_of(status)] != [Code.WRITES_OVERLOADED]:
+            return False
+        assert not status.obstacles()
+        text = problem_lines(status, Place.DEPLOYED)
+        assert "write less" in text
+        assert "replicas" not in text
+        assert "writes are not affected" not in text
+        return True
+
+    async with service.client() as client, asyncio.TaskGroup() as group:
+        writers = [group.create_task(write(name)) for name in AUTHORS[:256]]
+        await until(is_reported, "the status shows that writes queue", 120)
+        await cancel(*writers)

@@ -65,9 +65,7 @@ def service(
     folder: Path, state: StateMachine, replica: Standing, digest: Callable[[], tuple[int, str]] = lambda: (0, "")
 ) -> MasterService:
     lookups, nobody = SimpleNamespace(digest=digest), SimpleNamespace()
-    return MasterService(
-        settings(folder), "c1", 1, replica, nobody, nobody, state, lookups, Counters(), nobody, nobody, nobody
-    )
+    return MasterService(settings(folder), "c1", 1, replica, nobody, nobody, state, lookups, Counters(), nobody, nobody)
 
 
 @pytest.fixture

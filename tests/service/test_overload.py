@@ -1,18 +1,23 @@
-"""An overloaded master refuses each kind of read whose caller has a time limit, and nothing else."""
+"""An overloaded master sheds each kind of read whose caller has a deadline, counts requests, and reports queueing."""
 
 import asyncio
+import math
+from collections import Counter
 from contextlib import AsyncExitStack, asynccontextmanager
 
 import grpc
 import pytest
 
+from tests.client.virtual_time import VirtualLoop
 from tests.service.support import Member, NativeTimeline, fails
 from tests.waiting import fast_forward, until
+from tinysns.domain import overload as rules
 from tinysns.domain.problems import Code
 from tinysns.rpc import calls
 from tinysns.rpc.failures import info, retry_seconds
 from tinysns.runtime import limiter
 from tinysns.service.reads import load, query_runner
+from tinysns.service.saturation import Saturation
 from tinysns.wire.v1 import sns_pb2
 
 READS = {
@@ -23,30 +28,33 @@ READS = {
     "history": lambda sns: sns.Timeline(sns_pb2.TimelineRequest(user="ann", until_now=True)),
     "opening": lambda sns: sns.Timeline(sns_pb2.TimelineRequest(user="ann"), timeout=600),
 }
+METHODS = dict(zip(READS, ("posts_page", "posts_page", "users_page", "list", "history", "timeline"), strict=True))
 
 
 @pytest.fixture(autouse=True)
-def _one_sign_is_an_overload(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(limiter, "LASTING_SECONDS", 0.0)
-    monkeypatch.setattr(limiter, "END_SECONDS", 600.0)
-    monkeypatch.setattr(limiter, "SHED_SECONDS", 600.0)
-    monkeypatch.setattr(limiter, "MAX_WAIT_SECONDS", -1.0)
+def _shedding_lasts_and_spares_no_read(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limiter, "INTERVAL_SECONDS", 600.0)
+    monkeypatch.setattr(rules, "TARGET_DELAY_SECONDS", -1.0)
 
 
 @asynccontextmanager
-async def places_taken(master: Member):
+async def slots_taken(master: Member):
     async with AsyncExitStack() as stack:
         for one in master.services.reads.load._limiters:
-            for _ in range(one.places):
-                await stack.enter_async_context(one.place(None))
+            for _ in range(one.limit):
+                await stack.enter_async_context(one.slot(None))
         yield
 
 
-def overload(master: Member, places: int | None = None) -> None:
-    """`places`: only in the limiters that have so many."""
+def overload(master: Member, limit: int | None = None) -> None:
+    """`limit`: only in the limiters that have this one."""
     for one in master.services.reads.load._limiters:
-        if places in (None, one.places):
-            one.overload.note_sign()
+        if limit in (None, one.limit) and one.state is rules.State.NORMAL:
+            one._shedder.become(rules.State.SHEDDING, 0)
+
+
+def counted(master: Member) -> dict[tuple[str, ...], int]:
+    return {labels: count for labels, count in master.services.counters.requests.totals.items() if count}
 
 
 @pytest.mark.parametrize("kind", READS)
@@ -59,8 +67,6 @@ async def test_each_kind_of_read_is_refused_definitely_and_before_its_query(mast
         await (call.read() if hasattr(call, "read") else call)
     assert info(refused.value) == ("OVERLOADED", True)
     assert retry_seconds(refused.value) == load.RETRY_SECONDS
-    assert master.services.reads.load.cause.code == Code.OVERLOADED
-    assert master.services.reads.load.rest_factor() > 1, "refusals must keep up with the reads that arrive"
 
 
 @pytest.mark.parametrize("kind", ["timeline page", "history"])
@@ -75,7 +81,6 @@ async def test_too_many_long_queries_refuse_no_short_one(
     overload(master, load.MAX_LONG_RUNNING)
     assert await fails(READS[kind](master.sns), "RESOURCE_EXHAUSTED") == ("OVERLOADED", True)
     assert len((await master.sns.GetPosts(sns_pb2.PostsRequest(author=authors[0]))).posts) == 1
-    assert master.services.reads.load.rest_factor() == 1
 
 
 @pytest.mark.parametrize("open_within_ms", [0, 600_000])
@@ -94,38 +99,94 @@ async def test_a_timeline_on_a_stream_is_refused_only_if_it_has_a_time_limit(
 async def test_health_checks_and_deliveries_wait_for_no_read(master: Member) -> None:
     await master.login("ann", "bob")
     await master.follow("bob", "ann")
-    async with NativeTimeline(master, "bob") as timeline, places_taken(master):
+    async with NativeTimeline(master, "bob") as timeline, slots_taken(master):
         overload(master)
         assert (await master.sns.GetUsers(calls.SHORTEST_READ, timeout=60)).users == ["ann"]
         await master.post("ann", "hello")
         assert await timeline.read(1) == ["hello"]
 
 
-async def test_callers_that_leave_without_an_answer_show_an_overload(
-    master: Member, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(limiter, "COUNT_SECONDS", 0.0)
-    monkeypatch.setattr(limiter, "MAX_GAP_SECONDS", 600.0)
+@pytest.mark.parametrize("kind", READS)
+async def test_each_kind_of_read_is_counted_once_by_its_outcome(master: Member, kind: str) -> None:
+    async def read() -> None:
+        call = READS[kind](master.sns)
+        try:
+            await call.initial_metadata()
+        finally:
+            call.cancel()
+
+    await read()
     await master.login("ann")
-    reads = master.services.reads
-    async with places_taken(master):
-        before = sum(map(len, reads.load._limiters))
-        call = READS["page without a deadline"](master.sns)
-        await until(lambda: sum(map(len, reads.load._limiters)) > before)
-        call.cancel()
-        await until(lambda: sum(map(len, reads.load._limiters)) == before)
-        assert reads.load.cause is None
-    assert reads.load.cause
+    await read()
+    master.submitter.refuse("no leader")
+    await read()
+    master.submitter.refuse("")
+    async with slots_taken(master):
+        reading = asyncio.create_task(read())
+        await until(lambda: any(one._waiting for one in master.services.reads.load._limiters))
+        reading.cancel()
+        await until(lambda: (METHODS[kind], "cancelled") in counted(master))
+    overload(master)
+    await read()
+    await master.sns.GetUsers(calls.SHORTEST_READ)
+    outcomes = Counter(("ok" if kind == "names" else "invalid", "ok", "unavailable", "cancelled", "shed"))
+    assert counted(master) == {(METHODS[kind], outcome): count for outcome, count in outcomes.items()}
+    assert sum(master.services.counters.requests.latencies["read",].counts) == outcomes["ok"]
+
+
+async def test_each_write_of_a_stream_is_counted_with_its_latency(master: Member) -> None:
+    master.submitter.stop_applying()
+    stream = master.sns.Writes(timeout=600)
+    commands = [sns_pb2.Command(session=n + 1, number=1, login={"user": user}) for n, user in enumerate(("a", "b", ""))]
+    await stream.write(sns_pb2.Commands(commands=commands))
+    await until(lambda: master.submitter.waits == 2)
+    await pass_time(2)
+    master.submitter.resume_applying()
+    await until(lambda: sum(counted(master).values()) == 3)
+    master.submitter.stop_applying()
+    await stream.write(sns_pb2.Commands(commands=commands[:1]))
+    await until(lambda: master.submitter.waits == 1)
+    master.submitter.refuse("no leader")
+    await until(lambda: sum(counted(master).values()) == 4)
+    assert counted(master) == {("write", "ok"): 2, ("write", "invalid"): 1, ("write", "unavailable"): 1}
+    assert master.services.counters.requests.latencies["write",].sum >= 2 * 2
+
+
+async def pass_time(seconds: float) -> None:
+    loop = asyncio.get_running_loop()
+    end = loop.time() + seconds
+    await fast_forward(lambda: loop.time() > end, seconds + 1)
 
 
 @pytest.mark.parametrize("is_busy", [False, True])
-async def test_the_report_of_a_client_counts_only_on_a_busy_master(master: Member, is_busy: bool) -> None:
-    loop = asyncio.get_running_loop()
-    await master.sns.GetUsers(calls.SHORTEST_READ, metadata=(calls.OVERLOAD_REPORT,))
-    async with places_taken(master) if is_busy else AsyncExitStack():
-        end = loop.time() + 10
-        await fast_forward(lambda: loop.time() > end, 11)
+async def test_the_report_of_a_client_counts_only_on_a_busy_master(
+    master: Member, is_busy: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(rules.Sustained, "is_on", lambda self, _: self._last_sign_at > -math.inf)
+    saturation = master.services.counters.saturation
+    saturation.is_busy = lambda: is_busy
     await master.sns.GetUsers(calls.SHORTEST_READ)
-    assert master.services.reads.load.cause is None
+    assert saturation.cause is None
     await master.sns.GetUsers(calls.SHORTEST_READ, metadata=(calls.OVERLOAD_REPORT,))
-    assert (master.services.reads.load.cause is not None) == is_busy
+    assert (saturation.cause and saturation.cause.code) == (Code.OVERLOADED if is_busy else None)
+
+
+@pytest.mark.parametrize(
+    ("latency_seconds", "is_stream_full", "code"),
+    [(0.5, False, Code.OVERLOADED), (0.5, True, Code.WRITES_OVERLOADED), (2, False, Code.WRITES_OVERLOADED)],
+)
+def test_queueing_writes_are_reported_before_the_reads_that_they_delay(
+    latency_seconds: float, is_stream_full: bool, code: Code
+) -> None:
+    async def causes() -> list[str | None]:
+        saturation, found = Saturation(), []
+        for second in range(12):
+            if second < 6:
+                saturation.note_queued_reads()
+                saturation.note_write(latency_seconds, is_stream_full=is_stream_full)
+            found.append(saturation.cause and saturation.cause.code)
+            await asyncio.sleep(1)
+        return found
+
+    with asyncio.Runner(loop_factory=VirtualLoop) as runner:
+        assert runner.run(causes()) == 5 * [None] + 5 * [code] + 2 * [None]

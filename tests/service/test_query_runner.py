@@ -38,10 +38,10 @@ def lookups(machine):
         yield lookups
 
 
-def new_runner(lookups, is_state_free=lambda: True, rest_factor=lambda: 1):
+def new_runner(lookups, is_state_free=lambda: True, max_rest_seconds=lambda: 1):
     submitter = Mock(make_way_for_checkpoint=AsyncMock())
     type(submitter).is_state_free = PropertyMock(side_effect=is_state_free)
-    return contextlib.closing(QueryRunner(lookups, submitter, rest_factor))
+    return contextlib.closing(QueryRunner(lookups, submitter, max_rest_seconds))
 
 
 def set_usage(monkeypatch, blocks=lambda: 0, sleeps=lambda: 0):
@@ -123,9 +123,31 @@ async def test_queries_rest_while_the_loop_has_other_work(runner, lookups, monke
             order.append("other")
             await asyncio.sleep(0)
 
-    with new_runner(lookups, rest_factor=lambda: float(may_rest)) as runner:
+    with new_runner(lookups, max_rest_seconds=lambda: float(may_rest)) as runner:
         await asyncio.gather(other(), *(short(runner, partial(order.append, "query")) for _ in range(10)))
     assert (order[-1] == "query") == may_rest
+
+
+@pytest.mark.parametrize("is_flood", [True, False])
+async def test_a_rest_lasts_longer_only_for_a_flood_of_new_reads(lookups, monkeypatch, is_flood):
+    """A query takes 10 ms on the clock, and a turn of the other work 1 ms."""
+    order = []
+
+    def seconds():
+        return order.count("query") / 100 + order.count("other") / 1000
+
+    monkeypatch.setattr(query_runner, "time", SimpleNamespace(monotonic=seconds, thread_time=seconds))
+    monkeypatch.setattr(query_runner, "_REST_STEP_SECONDS", 0.0)
+
+    async def other():
+        for _ in range(150):
+            order.append("other")
+            runner.arrivals += is_flood
+            await asyncio.sleep(0)
+
+    with new_runner(lookups) as runner:
+        await asyncio.gather(other(), *(short(runner, partial(order.append, "query")) for _ in range(10)))
+    assert (order[-1] == "query") == is_flood
 
 
 async def test_a_long_query_begins_only_after_the_last_one_and_after_a_checkpoint(in_threads):

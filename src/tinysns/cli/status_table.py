@@ -17,6 +17,7 @@ from tinysns.cli import client_config
 from tinysns.cli.client_config import Endpoints
 from tinysns.client import Unreachable
 from tinysns.domain.advice import Place, next_step
+from tinysns.domain.problems import Code
 from tinysns.operators import older
 from tinysns.operators.evidence import overview_of
 from tinysns.operators.health import findings_of
@@ -61,7 +62,8 @@ def show(status: ClusterStatus, place: Place, as_json: bool) -> None:
 def problem_lines(status: ClusterStatus, place: Place) -> str:
     """Return the verdict on an unhealthy cluster, then a line for each problem. Each next step appears once."""
     findings = tuple(findings_of(status))
-    verdict = "unhealthy, but writes are not affected" if all(f.spares_quorum for f in findings) else "unhealthy"
+    spares_writes = all(f.spares_quorum and f.problem.code != Code.WRITES_OVERLOADED for f in findings)
+    verdict = "unhealthy, but writes are not affected" if spares_writes else "unhealthy"
     lines, steps = [f"{verdict}:"], set()
     for finding in findings:
         step = next_step(finding.problem, place)

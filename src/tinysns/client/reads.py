@@ -77,8 +77,8 @@ class Reads(Pages):
             request = _request(user, after_position, 1 if from_now else newest, backlog=from_now, deletions=deletions)
             return Subscription(self._picker, waiting, Cursor(request, skips_backlog=from_now), only, self._token)
 
-        unanswered, places = partial(self._unanswered, waiting, only), self._picker.places(Work.TIMELINE, only)
-        return Timeline(subscribe, after_position or 0, self._limits.deadline_seconds, unanswered, places.place)
+        unanswered, limit = partial(self._unanswered, waiting, only), self._picker.read_limit(Work.TIMELINE, only)
+        return Timeline(subscribe, after_position or 0, self._limits.deadline_seconds, unanswered, limit.slot)
 
     async def timeline_batches(
         self,
@@ -160,10 +160,10 @@ class Reads(Pages):
 
     @asynccontextmanager
     async def _in_turn(self, work: Work, waiting: Waiting, only: Sequence[str] = ()) -> AsyncIterator[Deadline]:
-        """Run the block in one of the client's places, within the time limit of a call. Raise Unreachable."""
+        """Run the block in one of the client's slots, within the deadline of a call. Raise Unreachable."""
         deadline = Deadline.after(self._limits.deadline_seconds)
         try:
-            async with self._picker.places(work, only).place(deadline):
+            async with self._picker.read_limit(work, only).slot(deadline):
                 yield deadline
         except TimeoutError:
             raise self._unanswered(waiting, only) from None

@@ -51,6 +51,7 @@ class Code(StrEnum):
     REMOVED = auto()
     SLOW = auto()
     OVERLOADED = auto()
+    WRITES_OVERLOADED = auto()
     DISK_STALLED = auto()
     QUORUM_LACKS_SPACE = auto()
     ROUTER_REFUSES = auto()

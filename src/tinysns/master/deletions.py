@@ -13,13 +13,15 @@ from tinysns.domain.levels import REMOVALS
 from tinysns.domain.names import check_name
 from tinysns.domain.writes import Deletion, Effect
 from tinysns.master.levels import Levels
+from tinysns.replication.interface import NotServing
 from tinysns.replication.replica import Replica
 from tinysns.rpc.failures import unknown_user
 from tinysns.rpc.raw import Context, parse
 from tinysns.rpc.tls import OPERATOR, holder
-from tinysns.service.call_limits import errors_answered, time_limit
+from tinysns.service.call_limits import errors_answered, failed, time_limit
 from tinysns.service.reads.admission import check_token, proof_of
 from tinysns.service.reads.queries import Queries
+from tinysns.service.requests import Method, Requests
 from tinysns.service.v1 import SERVICE
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1.sns_pb2 import DeletePostReply, DeletePostRequest
@@ -28,9 +30,11 @@ from tinysns.wire.v1.sns_pb2 import DeletePostReply, DeletePostRequest
 class Deletions:
     """The handler of DeletePost. It is a replication.interface.Listener, to notice when a deletion is applied."""
 
-    def __init__(self, replica: Replica, levels: Levels, reads: Queries, hold_seconds: float) -> None:
+    def __init__(
+        self, replica: Replica, levels: Levels, reads: Queries, requests: Requests, hold_seconds: float
+    ) -> None:
         self._replica, self._reads, self._hold_seconds = replica, reads, hold_seconds
-        self._levels = levels
+        self._levels, self._requests = levels, requests
         self._waiting = set[asyncio.Event]()
         replica.add_listener(self)
 
@@ -40,17 +44,25 @@ class Deletions:
         )
 
     async def delete_post(self, raw: bytes, context: Context) -> bytes:
-        async with errors_answered(context, definite=True), time_limit(context, self._hold_seconds):
-            request = parse(DeletePostRequest, raw)
-            deletion = Deletion(request.author, request.position)
+        async with errors_answered(context, definite=True):
+            with self._requests.measuring(Method.WRITE):
+                found = await self._delete(parse(DeletePostRequest, raw), context)
+        return DeletePostReply(found=found).SerializeToString()
+
+    async def _delete(self, request: DeletePostRequest, context: Context) -> bool:
+        deletion = Deletion(request.author, request.position)
+        async with time_limit(context, self._hold_seconds):
             await self._check_caller(deletion.author, context)
             if not await self._reads.run(Lookups.has_post, deletion.author, deletion.position):
-                return DeletePostReply(found=False).SerializeToString()
+                return False
             await self._levels.require(REMOVALS, "delete posts")
             self._replica.propose(deletion)
-        async with errors_answered(context, definite=False), time_limit(context, self._hold_seconds):
-            await self._until_gone(deletion)
-        return DeletePostReply(found=True).SerializeToString()
+        try:
+            async with time_limit(context, self._hold_seconds):
+                await self._until_gone(deletion)
+        except NotServing as e:
+            raise failed(e, definite=False) from None
+        return True
 
     async def _check_caller(self, author: str, context: Context) -> None:
         check_name(author)

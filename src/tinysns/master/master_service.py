@@ -13,6 +13,7 @@ from tinysns import __version__
 from tinysns.domain.advice import with_remedy
 from tinysns.domain.levels import NEWEST
 from tinysns.domain.membership import Part
+from tinysns.domain.problems import Code
 from tinysns.master import snapshot_sender
 from tinysns.master.levels import Levels
 from tinysns.master.log_summary import summarize
@@ -28,7 +29,7 @@ from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.call_limits import failed
 from tinysns.service.counters import Counters
-from tinysns.service.reads.load import Load
+from tinysns.service.requests import Requests
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
@@ -58,7 +59,6 @@ class MasterService(master_pb2_grpc.MasterServicer):
         state: StateMachine,
         lookups: Lookups,
         counters: Counters,
-        load: Load,
         router_links: RouterLinks,
         node: raftnode.Node,
     ) -> None:
@@ -67,7 +67,6 @@ class MasterService(master_pb2_grpc.MasterServicer):
         self._started_unix_ns = time.time_ns()  # for display
         self._replica, self._members, self._levels, self._state = replica, members, levels, state
         self._counters, self._router_links = counters, router_links
-        self._load = load
         self._digest = SingleFlight(lambda: asyncio.to_thread(lookups.digest))  # each digest reads the whole state
         self._copies = SnapshotSender(state.copy_to, settings.data / "state")
         self._addresses = {m.node: m.address for m in settings.members}
@@ -106,7 +105,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
 
     def figures(self) -> Iterator[Figure]:
         """Return the Prometheus metrics."""
-        return _figures(self._status())
+        return _figures(self._status(), self._counters.requests)
 
     def _status(self) -> pb.MasterStatus:
         settings, replica, counters = self._settings, self._replica, self._counters
@@ -123,7 +122,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             problem=replica.problem or replica.no_space,
             cause=encode_problem(replica.cause),
             link_cause=encode_problem(replica.link_cause),
-            load_cause=encode_problem(self._load.cause),
+            load_cause=encode_problem(counters.saturation.cause),
             role=pb.Role.Name(view.role),
             leader=view.leader,
             leader_address=self._addresses.get(view.leader, ""),
@@ -215,14 +214,29 @@ def _resident_bytes() -> int:
     return pages * os.sysconf("SC_PAGE_SIZE")
 
 
-def _figures(status: pb.MasterStatus) -> Iterator[Figure]:
+def _figures(status: pb.MasterStatus, requests: Requests) -> Iterator[Figure]:
     """Yield the metrics of a master."""
     yield Figure("tinysns_master_serving", status.serving, "1 if it serves clients")
     yield Figure("tinysns_master_aside", status.aside, "1 if it is too slow to serve clients, but still works")
     refuses = status.serving and bool(status.problem)
     yield Figure("tinysns_master_refusing_posts", refuses, "1 if it refuses posts, because the disks are nearly full")
-    is_overloaded = status.HasField("load_cause")
-    yield Figure("tinysns_master_overloaded", is_overloaded, "1 if clients want more reads than it can answer")
+    load = status.load_cause.code
+    yield Figure("tinysns_master_overloaded", load == Code.OVERLOADED, "1 if reads keep queueing")
+    yield Figure("tinysns_master_writes_overloaded", load == Code.WRITES_OVERLOADED, "1 if writes keep queueing")
+    yield Figure(
+        "tinysns_master_requests_total",
+        requests.totals,
+        "Requests of users, without health checks, by method (posts_page, users_page, list, history, timeline, write)"
+        " and outcome (ok, invalid, shed, cancelled, unavailable, error)",
+        labels=("method", "outcome"),
+    )
+    yield Figure(
+        "tinysns_master_request_duration_seconds",
+        requests.latencies,
+        "Histogram of the latency of successful requests, by kind (read, write). A history or timeline counts until"
+        " its first message",
+        labels=("kind",),
+    )
     yield Figure("tinysns_master_leading", status.role == pb.LEADER, "1 if it is the leader")
     yield Figure("tinysns_master_term", status.term, "Raft term, which grows with each election")
     yield Figure("tinysns_master_voters", len(status.voters), "Members that vote, by this master's log")

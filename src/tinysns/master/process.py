@@ -138,18 +138,18 @@ class Master:
             state,
             lookups,
             services.counters,
-            services.reads.load,
             self._router_links,
             node,
         )
         master_pb2_grpc.add_MasterServicer_to_server(service, server.handlers)
-        deletions = Deletions(replica, levels, services.reads, settings.hold_seconds)
+        deletions = Deletions(replica, levels, services.reads, services.counters.requests, settings.hold_seconds)
         server.handlers.add_generic_rpc_handlers((deletions.handlers(),))
         plain = [settings.listen] if settings.plaintext else []
         await server.start(plain, (*services.names, _SERVICE), settings.me.tls)
         self._tasks.start("replica", replica.run())
         services.counters.on_streams = self._streams_changed
-        self._meter = Meter(partial(_totals, services), time.monotonic())
+        meter = self._meter = Meter(partial(_totals, services), time.monotonic())
+        services.counters.saturation.is_busy = lambda: meter.read(time.monotonic()).is_high
         self._router_links.start(self._tasks)
         self._tasks.start("report", self._report(replica, server))
         metrics.serve(settings.metrics, service.figures)

@@ -12,6 +12,7 @@ from pathlib import Path
 
 MIN_SAMPLE_SECONDS = 1.0
 _DELIVERY_COST = 0.05  # CPU time relative to a page, from "Size a cluster" in docs/figures.md
+_HIGH = 0.8  # from this utilization on, queueing reads are the master's fault
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +29,10 @@ class Totals:
 class Utilization:
     share: float = 0.0  # of a master's capacity, from 0 to 1
     read_rate: float = 0.0  # per second, including deliveries
+
+    @property
+    def is_high(self) -> bool:
+        return self.share >= _HIGH
 
 
 class Meter:

@@ -52,8 +52,17 @@ def findings_of(cluster: ClusterState) -> Iterator[Finding]:
     for host, findings in hosts.items():  # the first one can cause the others, so its code stands for all
         joined = findings[0].problem.told_as("; ".join(finding.sentence for finding in findings), host=host)
         yield Finding(joined, all(finding.spares_quorum for finding in findings), host)
-    if overloaded := [master.name for master in cluster.masters if master.load_cause]:
-        sentence = f"the masters are overloaded: clients want more reads than {', '.join(overloaded)} can answer"
+    yield from _of_load(cluster.masters)
+
+
+def _of_load(masters: Iterable[MasterState]) -> Iterator[Finding]:
+    """Queueing writes also delay reads on the other masters, so they are the only finding."""
+    codes = {master.name: master.load_cause.code for master in masters if master.load_cause}
+    if names := ", ".join(name for name, code in codes.items() if code == Code.WRITES_OVERLOADED):
+        sentence = f"writes keep queueing at {names}: clients send more of them than the cluster can commit"
+        yield Finding(problem(Code.WRITES_OVERLOADED, sentence), spares_quorum=True)
+    elif codes:
+        sentence = f"the masters are overloaded: clients want more reads than {', '.join(codes)} can answer"
         yield Finding(problem(Code.OVERLOADED, sentence), spares_quorum=True)
 
 

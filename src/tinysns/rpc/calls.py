@@ -16,7 +16,7 @@ A = TypeVar("A", bound=Message)
 SHORTEST_READ = sns_pb2.UsersRequest(limit=1)
 """The library's health check of a master. It waits for no other reads."""
 OVERLOAD_REPORT = ("tinysns-overload", "1")
-"""In the metadata of a health check: the client has more reads than it can send (client/_links/places.py)."""
+"""In the metadata of a health check: reads keep queueing in the client (client/_links/read_limit.py)."""
 
 
 def _unary(name: str, request: type[Q], reply: type[A]) -> Callable[[Channel], UnaryUnaryMultiCallable[Q, A]]:

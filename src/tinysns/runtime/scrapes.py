@@ -6,21 +6,24 @@ process itself (process_*).
 
 import asyncio
 import logging
+import math
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from itertools import accumulate
 from socketserver import TCPServer
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer
 
 from prometheus_client import CollectorRegistry, ProcessCollector, make_wsgi_app
-from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
+from prometheus_client.utils import floatToGoString
 
 from tinysns.runtime.log_limit import LogLimit
+from tinysns.runtime.metrics import Figure, Histogram
 
 log = logging.getLogger(__name__)
 
-Sample = tuple[str, float, str]  # name, value and help text
-Read = Callable[[], Iterable[Sample]]
+Read = Callable[[], Iterable[Figure]]
 
 _READ_SECONDS = 2.0  # Prometheus waits for one scrape interval at most, 5 s by docs/operations.md
 _SILENT_SECONDS = 1.0  # a connection without a request is closed after this, because others wait
@@ -72,15 +75,24 @@ class _Collector:
         self._loop, self._read = loop, read
 
     def collect(self) -> Iterator[Metric]:
-        async def read() -> tuple[Sample, ...]:
-            return tuple(self._read())  # runs a generator here, on the event loop
+        async def read() -> list[Metric]:
+            return [*map(_family, self._read())]  # on the event loop, so that the counts agree with each other
 
         reading = asyncio.run_coroutine_threadsafe(read(), self._loop)
         try:
-            figures = reading.result(_READ_SECONDS)
+            yield from reading.result(_READ_SECONDS)
         except TimeoutError:
             reading.cancel()
-            return
-        for name, value, meaning in figures:
-            family = CounterMetricFamily if name.endswith("_total") else GaugeMetricFamily
-            yield family(name, meaning, value)
+
+
+def _family(figure: Figure) -> Metric:
+    name, meaning, labels = figure.name, figure.meaning, figure.labels
+    numbers = (CounterMetricFamily if name.endswith("_total") else GaugeMetricFamily)(name, meaning, labels=labels)
+    histograms = HistogramMetricFamily(name, meaning, labels=labels)
+    for label_values, value in figure.value.items() if isinstance(figure.value, Mapping) else [((), figure.value)]:
+        if isinstance(value, Histogram):
+            bounds = map(floatToGoString, (*value.bounds, math.inf))
+            histograms.add_metric(label_values, [*zip(bounds, accumulate(value.counts), strict=True)], value.sum)
+        else:
+            numbers.add_metric(label_values, value)
+    return histograms if histograms.samples else numbers

@@ -3,6 +3,9 @@
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from tinysns.service.requests import Requests
+from tinysns.service.saturation import Saturation
+
 
 @dataclass(slots=True)
 class Counters:
@@ -14,6 +17,8 @@ class Counters:
     """posts sent to timelines, counted once for each timeline"""
     local_reads: int = 0
     """lists and timeline openings that this master answered from its own state"""
+    requests: Requests = field(default_factory=Requests)
+    saturation: Saturation = field(default_factory=Saturation)
     on_streams: Callable[[], None] = field(default=lambda: None, repr=False, compare=False)
     """called after each change of `open_streams`; must return quickly"""
 

@@ -1,7 +1,9 @@
 """Connect the course gateway of a master with the service in the same process."""
 
 import asyncio
+import time
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
+from contextlib import nullcontext
 
 from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Command, Outcome, Write
@@ -10,8 +12,10 @@ from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.call_limits import failed, joined_if_fitting, time_limit, timed_out
+from tinysns.service.counters import Counters
 from tinysns.service.reads.admission import admit
 from tinysns.service.reads.queries import in_pieces
+from tinysns.service.requests import Method, result_of
 from tinysns.service.timelines.feed import Feed, Timelines
 from tinysns.service.timelines.news import Delivery, Ended
 from tinysns.storage.lookups import Lookups, Neighbours
@@ -32,9 +36,14 @@ class LocalService:
         self._first_users = SingleFlight(lambda: self._reads.run(_first_users))
 
     def session(self) -> "LocalSession":
-        return LocalSession(self._submitter, random_session)
+        return LocalSession(self._submitter, self._timelines.counters, random_session)
 
     async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
+        is_health_check = method not in ("List", "GetFollowerInfo")
+        with nullcontext() if is_health_check else self._timelines.counters.requests.measuring(Method.LIST):
+            return await self._read(interface, method, request, seconds)
+
+    async def _read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
         user = interface.parse_request(request).username
         try:
             async with time_limit(None, seconds):
@@ -137,8 +146,8 @@ class LocalSession:
     A write keeps its session and number until it is answered: after NotServing, it can still be in the log.
     """
 
-    def __init__(self, submitter: Submitter, new_id: Callable[[], int]) -> None:
-        self._submitter, self._new_id = submitter, new_id
+    def __init__(self, submitter: Submitter, counters: Counters, new_id: Callable[[], int]) -> None:
+        self._submitter, self._counters, self._new_id = submitter, counters, new_id
         self._id, self._last = new_id(), 0
 
     async def write(self, write: Write, seconds: float | None = None) -> Answer:
@@ -156,7 +165,7 @@ class LocalSession:
         command, in_doubt = self._next(write), False
         while True:
             try:
-                answer = await self._submitter.submit(command)
+                answer = await self._submit(command)
             except (NotServing, Overloaded) as e:
                 if not patient:
                     raise
@@ -172,6 +181,18 @@ class LocalSession:
                 raise NotServing("the outcome of this write is unknown: its session expired after the last try")
             self._id, self._last = self._new_id(), 0
             command, in_doubt = self._next(write), False
+
+    async def _submit(self, command: Command) -> Answer:
+        began = time.monotonic()
+        try:
+            answer = await self._submitter.submit(command)
+        except BaseException as e:  # also a cancellation
+            self._counters.requests.record(Method.WRITE, result_of(e))
+            raise
+        seconds = time.monotonic() - began
+        self._counters.requests.record_write(answer, seconds)
+        self._counters.saturation.note_write(seconds)
+        return answer
 
     def _next(self, write: Write) -> Command:
         return Command(self._id, self._last + 1, write, since=max(1, self._submitter.applied_index))

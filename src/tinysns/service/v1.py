@@ -23,6 +23,7 @@ from tinysns.service.reads.admission import proof_of
 from tinysns.service.reads.load import refusal
 from tinysns.service.reads.queries import in_pieces
 from tinysns.service.reads.query_runner import Lane
+from tinysns.service.requests import Method, Result
 from tinysns.service.timelines.feed import Feed, Timelines
 from tinysns.service.timelines.news import Delivery, Ended
 from tinysns.service.timelines.shared_stream import SharedStream
@@ -42,6 +43,7 @@ class SnsService:
     def __init__(self, submitter: Submitter, timelines: Timelines, hold_seconds: float) -> None:
         self._submitter = submitter
         self._timelines, self._hub, self._reads = timelines, timelines.hub, timelines.reads
+        self._counters = timelines.counters
         self._hold_seconds = hold_seconds
 
     def add_to(self, server: Handlers) -> None:
@@ -54,27 +56,31 @@ class SnsService:
         }
         reads: dict[str, grpc.RpcMethodHandler[Any, Any]] = {
             "Timeline": grpc.unary_stream_rpc_method_handler(_answering(self.timeline)),
-            "List": call(self._unless_overloaded(self.list)),
-            "GetPosts": call(self._unless_overloaded(partial(self.page, pages.of_posts))),
-            "GetUsers": call(self._unless_overloaded(self.users)),
+            "List": call(self._read(Method.LIST, self.list)),
+            "GetPosts": call(self._read(Method.POSTS_PAGE, partial(self.page, pages.of_posts))),
+            "GetUsers": call(self._read(Method.USERS_PAGE, self.users)),
         }
         server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler(SERVICE, methods),))
         # gRPC has a queue of new calls for each registered method, so a flood of reads delays no other call there.
         server.add_registered_method_handlers(SERVICE, reads)
 
-    def _unless_overloaded(self, handler: _Handler) -> _Handler:
-        """Refuse a read first, and with a status that is ready. Each refusal takes the time of a part of an answer."""
-        answer = _answering(handler)
+    def _read(self, method: Method, handler: _Handler) -> _Handler:
+        """Count a read, and shed it first, with a status that is ready: even so, a rejection costs part of a page."""
+        requests = self._counters.requests
 
-        async def answer_or_refuse(raw: bytes, context: Context) -> bytes | None:
-            if raw != _HEALTH_CHECK and self._reads.refuses_new_call():
+        async def serve(raw: bytes, context: Context) -> bytes | None:
+            if raw == _HEALTH_CHECK:
+                return await handler(raw, context)
+            if self._reads.sheds_new_call():
+                requests.record(method, Result.SHED)
                 await context.abort_with_status(_REFUSAL)
-            return await answer(raw, context)
+            with requests.measuring(method):
+                return await handler(raw, context)
 
-        return answer_or_refuse
+        return _answering(serve)
 
     async def write(self, shared: bool, _: object, context: Context) -> None:
-        await WriteStream(context, self._submitter, self._hold_seconds, shared=shared).serve(self._hub)
+        await WriteStream(context, self._submitter, self._counters, self._hold_seconds, shared=shared).serve(self._hub)
 
     async def timeline(self, raw: bytes, context: Context) -> None:
         request = parse(sns_pb2.TimelineRequest, raw)
@@ -89,25 +95,24 @@ class SnsService:
             await SharedStream(context, feed, self._timelines).carry()
 
     async def list(self, raw: bytes, context: Context) -> bytes:
-        user, deadline = parse(sns_pb2.ListRequest, raw).user, Deadline.after(context.time_remaining())
+        user = parse(sns_pb2.ListRequest, raw).user
         async with time_limit(context, self._hold_seconds):
             await self._reads.barrier()
         proof_of(context)  # it needs no token, but reports one that came without TLS
-        lists = await self._reads.run_until(deadline, _lists, user)
+        lists = await self._reads.run_until(Deadline.after(context.time_remaining()), _lists, user)
         return joined_if_fitting(await self._reads.users(), lists)
 
     async def page(self, query_of: Callable[[bytes], pages.Query], raw: bytes, context: Context) -> bytes:
         query, proof = query_of(raw), proof_of(context)
-        deadline = Deadline.after(context.time_remaining())
         async with time_limit(context, self._hold_seconds):
             await self._reads.barrier()
         if raw == _HEALTH_CHECK:  # if it waited for other reads, clients would take this master for one that hangs
             return await self._reads.run_in(Lane.SHORT, pages.read, query, proof)
-        return await self._reads.run_until(deadline, pages.read, query, proof)
+        return await self._reads.run_until(Deadline.after(context.time_remaining()), pages.read, query, proof)
 
     async def users(self, raw: bytes, context: Context) -> bytes:
         if raw == _HEALTH_CHECK and calls.OVERLOAD_REPORT in (context.invocation_metadata() or ()):
-            self._reads.load.note_report()
+            self._counters.saturation.note_queued_reads()
         return await self.page(pages.of_users, raw, context)
 
     async def has_timeline(self, raw: bytes, _: Context) -> bytes:

@@ -31,7 +31,9 @@ from tinysns.rpc.raw import Context, parse, receive, receive_first
 from tinysns.rpc.tls import OPERATOR, holder
 from tinysns.runtime.garbage import drop_tracebacks
 from tinysns.service.call_limits import overloaded, time_limit, timed_out
+from tinysns.service.counters import Counters
 from tinysns.service.reads.admission import proof_of
+from tinysns.service.requests import Method, Result, result_of
 from tinysns.service.timelines.hub import Hub
 from tinysns.wire.v1 import sns_pb2
 
@@ -60,9 +62,12 @@ class WriteStream:
     `hold_seconds`: the longest wait for an answer. It applies only if the call has no deadline.
     """
 
-    def __init__(self, context: Context, submitter: Submitter, hold_seconds: float, *, shared: bool) -> None:
+    def __init__(
+        self, context: Context, submitter: Submitter, counters: Counters, hold_seconds: float, *, shared: bool
+    ) -> None:
         self._context = context
         self._submitter = submitter
+        self._requests, self._saturation = counters.requests, counters.saturation
         self._hold_seconds = hold_seconds if context.time_remaining() is None else None
         self._shared = shared
         self._loop = asyncio.get_running_loop()
@@ -86,6 +91,10 @@ class WriteStream:
                     self._has_work.clear()
                     await self._answer()
             reading.result()
+        except BaseException as e:  # also a cancellation
+            for _ in self._waiting:
+                self._requests.record(Method.WRITE, result_of(e))
+            raise
         finally:
             if self._timer is not None:
                 self._timer.cancel()
@@ -96,15 +105,19 @@ class WriteStream:
             reading.cancel()
             await asyncio.gather(reading, return_exceptions=True)
 
+    @property
+    def _is_full(self) -> bool:
+        window = MAX_SHARED_WRITES if self._shared else SESSION_WINDOW
+        return len(self._waiting) >= window or self._size_bytes >= MAX_STREAM_BYTES
+
     async def _read(self) -> None:
         """Submit writes until the client ends its side. Raise CallFailed for a bad message; `serve` first sends the
         answers to the writes before it."""
-        window = MAX_SHARED_WRITES if self._shared else SESSION_WINDOW
         raw = await receive_first(self._context)
         while raw is not None:
             await self._submit_all(raw)
             del raw  # otherwise, each idle stream keeps its last message
-            while len(self._waiting) >= window or self._size_bytes >= MAX_STREAM_BYTES:
+            while self._is_full:
                 self._answered.clear()
                 await self._answered.wait()
             raw = await receive(self._context)
@@ -182,12 +195,18 @@ class WriteStream:
         message = sns_pb2.Answers()
         error: BaseException | None = None
         level = self._submitter.level
+        now = self._loop.time()
+        if self._waiting and self._waiting[0].answer.done():
+            self._saturation.note_write(now - self._waiting[0].at, is_stream_full=self._is_full)
         while self._waiting and self._waiting[0].answer.done():
-            number, future, _, size_bytes = self._waiting[0]
+            number, future, submitted_at, size_bytes = self._waiting[0]
             if (raised := future.exception()) is None:
-                _add_answer(message, number, future.result(), level)
+                answer = future.result()
+                _add_answer(message, number, answer, level)
+                self._requests.record_write(answer, now - submitted_at)
             elif isinstance(raised, Refused):
                 message.answers.add(number=number, outcome=sns_pb2.INVALID, detail=str(raised), level=level)
+                self._requests.record(Method.WRITE, Result.INVALID)
             else:
                 error = raised
                 break

@@ -1,6 +1,6 @@
 """The links to the masters. Each link has one stream for writes and one for timelines.
 
-places.py                             limits the reads in flight
+read_limit.py                         limits the reads in flight
 calls.py                              repeats a read on one link after the other
 picker.py                             chooses the link for a call, and queues callers (resends.py: abandoned writes)
 balancer.py                           chooses the least loaded master for a read

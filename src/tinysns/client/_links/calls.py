@@ -24,7 +24,7 @@ async def read(
 ) -> A:
     """Return the first answer. This never gives up, so the caller must set a time limit.
 
-    `deadline`: the end of that limit, for the master. If it is finite, raise TooLate when all masters shed load.
+    `deadline`: the end of that limit, for the master. If it is finite, raise Shed when all masters shed load.
 
     Raise Definite if all masters would return the same error; its cause is the error of the master. `on_error` gets
     the error of each failed try, and may raise.

@@ -13,6 +13,7 @@ in a timeline, a session or an error. So a link drops its channel when it ends, 
 """
 
 import asyncio
+import math
 import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -34,7 +35,7 @@ from tinysns.client._links.write_stream import WriteStream
 from tinysns.domain import pace
 from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc import calls
-from tinysns.rpc.bearer import bearer
+from tinysns.rpc.bearer import Metadata, bearer
 from tinysns.rpc.failures import retry_seconds
 from tinysns.runtime.tasks import Tasks, start_task
 from tinysns.wire.v1.sns_pb2 import ListRequest, PostsRequest, TimelineNews, TimelineRequest
@@ -77,6 +78,7 @@ class Link:
     def __init__(self, address: str, channel: grpc.aio.Channel, tasks: Tasks, owner: Owner) -> None:
         self.address = address
         self.state = State.CONNECTING
+        self.serving_since = math.inf
         self.has_worked = False
         """whether it was connected, and did not end in silence before any answer"""
         self.problem = ""
@@ -218,7 +220,7 @@ class Link:
         self._watchdog.check_health()
 
     def report_overload(self) -> None:
-        """Send the master a health check, which reports that this client has too many reads."""
+        """Send the master a health check, which reports that reads keep queueing in this client."""
         self._must_report_overload = True
         self.check_health()
 
@@ -342,6 +344,7 @@ class Link:
 
     def _become(self, state: State) -> None:
         self.state = state
+        self.serving_since = self._loop.time() if state is State.SERVING else math.inf
         self._owner.on_state(self)
 
     def _become_failing(self, error: Failure) -> None:
@@ -395,11 +398,16 @@ async def _answer_or_error(
     begin: "grpc.aio.UnaryUnaryMultiCallable[Q, A]", request: Q, token: str, limit_seconds: float | None
 ) -> A | Exception:
     try:
-        return await begin(request, metadata=bearer(token), timeout=limit_seconds)
+        return await begin(request, metadata=bearer(token) + _deadline_header(limit_seconds))
     except grpc.aio.AioRpcError as e:
         if e.code() is grpc.StatusCode.CANCELLED:
             return LinkLost("does not answer")
         return e.with_traceback(None)  # its frames hold the call
+
+
+def _deadline_header(seconds: float | None) -> Metadata:
+    """Return the standard header. gRPC's `timeout` would derive it from `time.time`, which programs patch in tests."""
+    return () if seconds is None else (("grpc-timeout", f"{math.ceil(1000 * seconds)}m"),)
 
 
 def _answer_bytes(request: object) -> int:

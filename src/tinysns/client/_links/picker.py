@@ -13,13 +13,13 @@ from weakref import WeakValueDictionary
 from tinysns.client._links.balancer import Balancer
 from tinysns.client._links.homes import LINKS, least_used
 from tinysns.client._links.link import Link, State
-from tinysns.client._links.places import Places
 from tinysns.client._links.pool import Pool
+from tinysns.client._links.read_limit import ReadLimit
 from tinysns.client._links.resends import Resends
 from tinysns.client._links.retry import Work, is_shed
 from tinysns.client._links.stream import Failure
 from tinysns.client.waits import Waiting
-from tinysns.runtime.limiter import TooLate
+from tinysns.runtime.limiter import Shed
 from tinysns.runtime.time_limit import TimeLimit
 
 
@@ -30,7 +30,7 @@ class Picker:
         self.pool = pool
         self.resends = Resends()
         self.balancer = Balancer(pool.dial_for_reads)
-        self._places: dict[tuple[Work, frozenset[str]], Places] = {}
+        self._read_limits: dict[tuple[Work, frozenset[str]], ReadLimit] = {}
         self._choice = pool.choice
         self._queues = WeakValueDictionary[tuple[Work, frozenset[str]], OrderedDict[asyncio.Event, None]]()
 
@@ -81,12 +81,12 @@ class Picker:
 
     # -- reads and timelines -------------------------------------------------------------------------------------------
 
-    def places(self, work: Work, only: Collection[str] = ()) -> Places:
-        """Return the places for this work. Reads that need certain masters must not hold up the others."""
+    def read_limit(self, work: Work, only: Collection[str] = ()) -> ReadLimit:
+        """Return the limit for this work. Reads that need certain masters must not hold up the others."""
         key = work, frozenset(only)
-        if key not in self._places:
-            self._places[key] = Places(self.pool, tuple(only))
-        return self._places[key]
+        if key not in self._read_limits:
+            self._read_limits[key] = ReadLimit(self.pool, tuple(only))
+        return self._read_limits[key]
 
     async def pick_for_read(self, work: Work, waiting: Waiting) -> Link:
         await self._reach_homes(work)
@@ -100,15 +100,17 @@ class Picker:
     ) -> Link | None:
         """Record that a read has failed on `link`. Return the link for its retry, or None if it must be picked anew.
 
-        Raise TooLate if the read has a deadline and all masters shed load, because a retry would add to the overload.
+        Raise Shed if the read has a deadline and all masters shed load, because a retry would add to the overload.
         """
         was_shed = is_shed(error)
         link.load.note_failure(was_shed=was_shed)
         if was_shed:
-            if other := await self._not_shedding(work, only):
+            if other := await self._reach_one_of(work, self._not_shedding(only)):
                 return other
-            if has_deadline:
-                raise TooLate(f"{link.address} gets more reads than it can answer")
+            # The link to a master that serves may still be connecting, or recovering from an outage.
+            may_get_ready = any(a in self.pool.links and a in self._choice.read_from for a in self._not_shedding(only))
+            if has_deadline and not may_get_ready:
+                raise Shed(f"{link.address} gets more reads than it can answer")
         link.note_failure(work, error)
         return None
 
@@ -136,11 +138,13 @@ class Picker:
                 link.used_at = now
         return links[chosen]
 
-    async def _not_shedding(self, work: Work, only: Collection[str]) -> Link | None:
-        """Return a link whose master has not shed this client's reads lately, which limits the retries of a client."""
+    def _not_shedding(self, only: Collection[str]) -> list[str]:
+        """Return the masters that have not shed this client's reads lately, which limits the retries of a client."""
+        shedding = {link.address for link in self.pool.links.values() if link.load.is_shedding}
+        return [address for address in only or self.pool.route.order if address not in shedding]
+
+    async def _reach_one_of(self, work: Work, others: Collection[str]) -> Link | None:
         pool = self.pool
-        shedding = {link.address for link in pool.links.values() if link.load.is_shedding}
-        others = [address for address in only or pool.route.order if address not in shedding]
         # A crowd would turn an overload into a storm of connections.
         may_dial = others and (not pool.route.crowd_seconds or len(pool.connected()) < LINKS)
         with suppress(TimeoutError):

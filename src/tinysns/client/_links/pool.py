@@ -13,6 +13,7 @@ So nothing moves while all masters are slow, or have no quorum.
 
 import asyncio
 import contextlib
+import math
 import random
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
@@ -64,6 +65,7 @@ class Pool:
         """Those that are connected or connecting, by address."""
         self._backoffs = defaultdict[str, Backoff](lambda: Backoff(timing.DIAL_PAUSES_SECONDS))
         self._paused: dict[str, asyncio.TimerHandle] = {}  # masters that are not dialed until their timer ends
+        self._serving_since = math.inf
         self._phase = Phase.CALLS
         self._why_closed = ""
         self._changed = asyncio.Event()
@@ -185,6 +187,12 @@ class Pool:
 
     def in_state(self, state: State) -> list[Link]:
         return [link for link in self._links.values() if link.state is state]
+
+    def serving_since(self, only: Collection[str] = ()) -> float:
+        """Return since when some master, or one of `only`, has always served this client; infinity in an outage."""
+        if only:
+            return min((link.serving_since for link in self.connected(only)), default=math.inf)
+        return self._serving_since
 
     def is_connecting(self, only: Collection[str] = ()) -> bool:
         """Return whether a link has begun to connect within the last timeout."""
@@ -309,6 +317,7 @@ class Pool:
                 self.choice.are_homes_silent = False
             if self._phase is Phase.TIMELINES:
                 link.timeline_stream()
+        self._serving_since = min(self._serving_since, link.serving_since) if self.in_state(State.SERVING) else math.inf
         self._look_for_way_out()
         self.notify()
 

@@ -30,7 +30,6 @@ SILENT_LINK_SECONDS = 2.0  # a connection is replaced if it stays silent for so 
 IDLE_LINK_SECONDS = 10.0  # a third link is closed after so long without calls
 IDLE_STREAM_SECONDS = 10.0  # without writes, their stream is closed: it takes 30 KiB on each side, and opens in 1 ms
 KEPT_WRITES_SECONDS = 10.0  # between two health checks of a slow master that has only abandoned writes (resends.py)
-OVERLOAD_REPORT_SECONDS = 1.0  # between two reports of an overload; less than MAX_GAP_SECONDS (runtime/limiter.py)
 DEADLINE_SLACK_SECONDS = 0.02  # a master gets so much more time than a read has, so that the client's timer ends first
 MAX_SENT_DEADLINE_SECONDS = 86_400.0  # the wire cannot carry every number; a read is tried again after this time
 AVOID_SECONDS = 10.0  # for so long, work prefers other masters to one that has failed it, unless the term changes

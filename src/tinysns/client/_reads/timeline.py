@@ -52,7 +52,7 @@ class Subscription:
     """The queue of one timeline. It opens at once, and its consumer must close it.
 
     `only`: choose from these masters. `token`: the user's.
-    `deadline`: for the first message. If it is finite, a history ends with TooLate when all masters shed load.
+    `deadline`: for the first message. If it is finite, a history ends with Shed when all masters shed load.
     """
 
     _link: Link  # the last one that got the request
@@ -80,8 +80,9 @@ class Subscription:
         self._changed = asyncio.Event()
         self._moving: asyncio.Task[None] | None = None
         self._on_link = ExitStack()
+        self._catching_up = ExitStack()
         self._attempt: Attempt | None = None  # of a history
-        self._is_first_message = True  # from `_link`
+        self._messages = 0  # from `_link`
         self._has_caught_up = False  # whether `_link` has sent all stored posts
         cursor.request.quiet = True
         if not cursor.request.until_now:
@@ -137,8 +138,8 @@ class Subscription:
     def on_message(self, timeline: OpenTimeline, raw: bytes, message: Posts) -> None:
         if self._attempt is not None:
             self._attempt.note_response()
-        if self._is_first_message:
-            self._is_first_message = False
+        self._messages += 1
+        if self._messages == 1:
             self._deadline = None
             self._end_waiting()
             if self.cursor.request.deletions and not message.deletions_cursor:
@@ -146,7 +147,10 @@ class Subscription:
                 return self._become_ended(UpgradeNeeded(sentence))
         if message.caught_up:
             self._has_caught_up = True
+            self._catching_up.close()
             timeline.note_caught_up()
+        elif self._messages == 2 and not self._has_caught_up:
+            self._catching_up.enter_context(self._picker.read_limit(Work.TIMELINE, self._only).catching_up())
         if (new_after := self.cursor.advance(message)) is not None:
             self._unread.append((raw, new_after))
             self._unread_bytes += len(raw) + _ENTRY_BYTES
@@ -192,7 +196,7 @@ class Subscription:
         self.state = State.RECEIVING
         self._moving = None
         self._link = link
-        self._is_first_message = True
+        self._messages = 0
         self._has_caught_up = False
         self._picker.pool.note_timeline(link)
         self.cursor.request.open_within_ms = math.ceil(1000 * (sent_seconds(self._deadline) or 0))
@@ -200,6 +204,7 @@ class Subscription:
         timeline = self._on_link.enter_context(opening)
         if self.cursor.request.until_now:
             self._attempt = self._on_link.enter_context(closing(self._picker.balancer.begin(link.load)))
+        self._on_link.enter_context(self._catching_up)
         timeline.receiver = self
         self._on_link.callback(timeline.drop_receiver)
 

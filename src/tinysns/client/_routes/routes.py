@@ -137,8 +137,8 @@ class Routes:
             async with contextlib.AsyncExitStack() as closing:
                 channel = await closing.enter_async_context(self._to_router(router))
                 try:
-                    seconds = timing.ROUTER_ANSWER_SECONDS * backoff.timeout_factor
-                    route = decode(await calls.route(channel)(router_pb2.RouteRequest(router=router), timeout=seconds))
+                    async with TimeLimit(timing.ROUTER_ANSWER_SECONDS * backoff.timeout_factor):
+                        route = decode(await calls.route(channel)(router_pb2.RouteRequest(router=router)))
                     replies[router] = _KNOWS_NO_MASTER
                     if route.order:
                         if self._channel is None:  # keep it: a second TLS handshake costs more than all the rest
@@ -148,6 +148,8 @@ class Routes:
                         return
                 except grpc.aio.AioRpcError as e:
                     replies[router] = _KNOWS_NO_MASTER if info(e)[0] == "NO_MASTER" else reason(e)
+                except TimeoutError:
+                    replies[router] = NO_ANSWER
             found.put_nowait(None)
             await asyncio.sleep(backoff.failed())  # no event shows that a router is back
 

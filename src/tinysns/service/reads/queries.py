@@ -16,7 +16,7 @@ from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.limiter import Deadline
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.counters import Counters
-from tinysns.service.reads.load import Load, place
+from tinysns.service.reads.load import Load, slot
 from tinysns.service.reads.query_runner import Lane, LongQuery, QueryRunner
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import sns_pb2
@@ -42,19 +42,22 @@ class Queries:
         self._lookups = lookups
         self._submitter = submitter
         self._counters = counters
-        self.load = Load()
-        self._runner = QueryRunner(lookups, submitter, self.load.rest_factor)
+        self.load = Load(counters.saturation.note_queued_reads)
+        self._runner = QueryRunner(lookups, submitter, self.load.max_rest_seconds)
         self._limiters = {lane: self.load.new_limiter(lane) for lane in Lane}
         self._users = SingleFlight(lambda: self.run(_serialised_users))
 
     async def barrier(self) -> None:
         """Wait until this master has applied everything that any master answered before this call. Raise NotServing."""
+        self._runner.arrivals += 1
         await self._submitter.read_barrier()
         self._counters.local_reads += 1
 
-    def refuses_new_call(self) -> bool:
-        """Return whether `run_until` would refuse a new call. Ask before the barrier, so that a refusal is cheap."""
-        return self._limiters[Lane.SHORT].would_shed
+    def sheds_new_call(self) -> bool:
+        """Return whether to reject a new call. Ask before the barrier, so that a rejection is cheap."""
+        is_shed = self._limiters[Lane.SHORT].sheds_at_once()
+        self._runner.arrivals += is_shed
+        return is_shed
 
     async def serving(self) -> None:
         """Return once you can try `barrier` again. Raise NotServing if this master is stopping."""
@@ -73,15 +76,15 @@ class Queries:
     ) -> T:
         """Call a query for a caller that can be refused. Raise CallFailed if there are too many."""
         with suppress(LongQuery):
-            async with place(self._limiters[Lane.SHORT], deadline):
+            async with slot(self._limiters[Lane.SHORT], deadline):
                 return await self.run_in(Lane.SHORT, query, *arguments, **options)
-        async with place(self._limiters[Lane.LONG], deadline):
+        async with slot(self._limiters[Lane.LONG], deadline):
             return await self.run_in(Lane.LONG, query, *arguments, **options)
 
     async def run_in(
         self, lane: Lane, query: Callable[Concatenate[Lookups, P], T], *arguments: P.args, **options: P.kwargs
     ) -> T:
-        """Call a query in one lane (query_runner.py). Take a place first. Lane.SHORT can raise LongQuery."""
+        """Call a query in one lane (query_runner.py). Take a slot first. Lane.SHORT can raise LongQuery."""
         return await self._runner.run(partial(query, self._lookups, *arguments, **options), lane)
 
     async def users(self) -> bytes | None:

@@ -14,7 +14,9 @@ The short lane uses the event loop, because a trip to a thread costs more than a
   thread, all take longer, and they would keep each other off the loop.
 - The loop runs queries only for a part of each turn.
 - After some turns, queries *rest* while the loop has other work. gRPC needs several turns for each call or message.
-  Without rests, writes would wait behind a flood of reads. The flood would stay in gRPC, where nothing can refuse it.
+  Without rests, writes would wait behind a flood of reads.
+- A rest lasts longer while that work is mostly new reads. Otherwise, a flood of cheap reads would stay in gRPC, where
+  nothing can measure or shed it.
 
 A query whose caller has left is dropped, even while it runs. The limiters of load.py limit the queries that wait here.
 """
@@ -29,7 +31,7 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from enum import Enum, auto
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, NamedTuple, TypeAlias, TypeVar
 
 from tinysns.replication.interface import Submitter
 from tinysns.rpc.failures import CallFailed
@@ -39,7 +41,7 @@ T = TypeVar("T")
 
 MAX_SECONDS = 0.05  # for file systems whose reads the kernel does not count
 TURN_SECONDS = 0.002  # further queries start in the next turn of the loop
-RUN_SECONDS = 0.02  # queries rest after they have run for so long
+RUN_SECONDS = 0.02  # queries rest after they have run for so long, and then for as long
 _REST_STEP_SECONDS = 0.001  # the shortest timer of the loop
 _IDLE_CPU_SECONDS = 0.0001  # a loop without other work needs less in such a step
 THREADS_FACTOR = 50  # slow queries take a fiftieth of the loop's time at most
@@ -95,11 +97,22 @@ class _Cost:
         return is_slow
 
 
-class QueryRunner:
-    """`rest_factor`: returns how long a rest may last, as a multiple of RUN_SECONDS."""
+class _Rest(NamedTuple):
+    """The clocks and the count of arrivals at the start of a rest, and its limit in a flood."""
 
-    def __init__(self, lookups: Lookups, submitter: Submitter, rest_factor: Callable[[], float]) -> None:
-        self._lookups, self._submitter, self._rest_factor = lookups, submitter, rest_factor
+    began: float
+    cpu_seconds: float
+    arrivals: int
+    max_seconds: float
+
+
+class QueryRunner:
+    """`max_rest_seconds`: returns how long a rest may last in a flood; 0: queries do not rest."""
+
+    def __init__(self, lookups: Lookups, submitter: Submitter, max_rest_seconds: Callable[[], float]) -> None:
+        self._lookups, self._submitter, self._max_rest_seconds = lookups, submitter, max_rest_seconds
+        self.arrivals = 0
+        """Add one for each new read."""
         self._short_threads = ThreadPoolExecutor(_SHORT_THREADS, "sns-read")
         # Each further thread would compete with the loop for the GIL and the processors.
         self._long_thread = ThreadPoolExecutor(1, "sns-long-read")
@@ -177,9 +190,9 @@ class QueryRunner:
         began = time.monotonic()
         if began - self._ran_at > RUN_SECONDS:
             self._run_seconds = 0.0
-        if self._run_seconds > RUN_SECONDS and (factor := self._rest_factor()):
+        if self._run_seconds > RUN_SECONDS and (max_seconds := self._max_rest_seconds()):
             self._run_seconds = 0.0
-            return self._rest(began + factor * RUN_SECONDS, -math.inf)
+            return self._rest(_Rest(began, time.thread_time(), self.arrivals, max_seconds), -math.inf)
         while self._waiting:
             self._answer(*self._waiting.popleft())
             if time.monotonic() >= began + TURN_SECONDS:
@@ -189,11 +202,13 @@ class QueryRunner:
         if self._waiting:
             asyncio.get_running_loop().call_soon(self._take_turn)
 
-    def _rest(self, end: float, cpu_seconds_before: float) -> None:
-        """Take the next turn once the loop is idle, or at `end`."""
+    def _rest(self, rest: _Rest, cpu_seconds_before: float) -> None:
+        """Take the next turn once the loop is idle, or the rest is over."""
         cpu_seconds = time.thread_time()
+        is_flooded = cpu_seconds - rest.cpu_seconds < TURN_SECONDS * (self.arrivals - rest.arrivals)
+        end = rest.began + (rest.max_seconds if is_flooded else RUN_SECONDS)
         if cpu_seconds - cpu_seconds_before > _IDLE_CPU_SECONDS and time.monotonic() < end:
-            asyncio.get_running_loop().call_later(_REST_STEP_SECONDS, self._rest, end, cpu_seconds)
+            asyncio.get_running_loop().call_later(_REST_STEP_SECONDS, self._rest, rest, cpu_seconds)
         else:
             self._take_turn()
 

@@ -28,6 +28,7 @@ from tinysns.runtime.waker import Waker
 from tinysns.service.counters import Counters
 from tinysns.service.reads.load import MAX_RUNNING
 from tinysns.service.reads.queries import Queries
+from tinysns.service.requests import Method, Result, result_of
 from tinysns.service.timelines import read_queue
 from tinysns.service.timelines.hub import Hub
 from tinysns.service.timelines.message_size import MessageSize
@@ -74,6 +75,7 @@ class Timelines:
 class _Open:
     timeline: Timeline
     is_live: bool  # a history is no load for routers to balance
+    requested_at: float | None  # None after its first news
     heartbeat_seconds: float = 0.0
     heartbeat: Alarm | None = None
     is_heartbeat_due: bool = False
@@ -98,11 +100,15 @@ class Feed:
 
         `limit_seconds`: the deadline of its call. A live timeline without a time limit waits out an overload.
         """
-        self._check(request)
+        try:
+            self._check(request)
+        except CallFailed as e:
+            self._shared.counters.requests.record(_method(is_live=not request.until_now), result_of(e))
+            raise
         limit_seconds = request.open_within_ms / 1000 or limit_seconds
         deadline = Deadline.after(limit_seconds) if request.until_now or limit_seconds is not None else None
         timeline = Timeline(self._sources, request, proof, deadline, partial(self._wake, number))
-        opened = self._open[number] = _Open(timeline, not request.until_now)
+        opened = self._open[number] = _Open(timeline, not request.until_now, self._loop.time())
         if request.heartbeat_ms and not request.quiet and opened.is_live:
             opened.heartbeat_seconds = max(request.heartbeat_ms, _MIN_HEARTBEAT_MS) / 1000
             opened.heartbeat = Alarm(partial(self._beat, number))
@@ -115,6 +121,8 @@ class Feed:
         if (opened := self._open.pop(number, None)) is None:
             return
         self._ready.pop(number, None)
+        if opened.requested_at is not None:
+            self._record_opening(opened, Result.CANCELLED)
         opened.timeline.close()
         if opened.heartbeat is not None:
             opened.heartbeat.close()
@@ -170,6 +178,8 @@ class Feed:
         del self._ready[number]
         opened = self._open[number]
         news = opened.timeline.pull()
+        if opened.requested_at is not None and news is not None:
+            self._record_opening(opened, result_of(news.error if isinstance(news, Ended) else None))
         if news is None:
             if not opened.is_heartbeat_due or opened.timeline.is_behind:
                 return None  # clients would take a heartbeat for the end of the stored posts
@@ -185,6 +195,12 @@ class Feed:
             opened.is_heartbeat_due = False
             opened.heartbeat.set(opened.heartbeat_seconds)
         return news
+
+    def _record_opening(self, opened: _Open, result: Result) -> None:
+        assert opened.requested_at is not None
+        seconds = self._loop.time() - opened.requested_at
+        self._shared.counters.requests.record(_method(is_live=opened.is_live), result, seconds)
+        opened.requested_at = None
 
     def _add_to_message(self, weight_bytes: int) -> None:
         self._sources.size.note_sent(weight_bytes)
@@ -217,3 +233,7 @@ class Feed:
         if self._shared.count >= MAX_TIMELINES:
             sentence = f"{MAX_TIMELINES} timelines are open on this master; open this one on another"
             raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "TOO_MANY_TIMELINES", sentence)
+
+
+def _method(*, is_live: bool) -> Method:
+    return Method.TIMELINE if is_live else Method.HISTORY

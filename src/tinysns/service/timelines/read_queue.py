@@ -15,7 +15,7 @@ import grpc
 
 from tinysns.rpc.failures import CallFailed
 from tinysns.runtime.limiter import Deadline, Limiter
-from tinysns.service.reads.load import MAX_LONG_RUNNING, MAX_RUNNING, Load, place
+from tinysns.service.reads.load import MAX_LONG_RUNNING, MAX_RUNNING, Load, slot
 from tinysns.service.reads.queries import Queries
 from tinysns.service.reads.query_runner import Lane
 from tinysns.service.timelines.budget import Budget
@@ -96,13 +96,13 @@ class LaneQueue:
     async def slot(self, deadline: Deadline | None = None, *, may_refuse: bool = False) -> AsyncIterator[int]:
         """Run the block after those that came earlier. Return the bytes of memory that its page may take.
 
-        `deadline`: raise CallFailed if the query is too late (runtime/limiter.py).
+        `deadline`: raise CallFailed if the query is shed (runtime/limiter.py).
         `may_refuse`: raise CallFailed if the queue is full. Only for new timelines whose client can try again.
         """
         loop = asyncio.get_running_loop()
-        if may_refuse and len(self._limiter) >= self._limiter.places + MAX_WAITING:
+        if may_refuse and len(self._limiter) >= self._limiter.limit + MAX_WAITING:
             raise self._refusal(loop.time())
-        async with place(self._limiter, deadline):
+        async with slot(self._limiter, deadline):
             began = loop.time()
             max_bytes = self._budget.page_limit_bytes
             with self._budget.holding(max_bytes):
@@ -110,7 +110,7 @@ class LaneQueue:
             self._query_seconds += _NEW_WEIGHT * (loop.time() - began - self._query_seconds)
 
     def _refusal(self, now: float) -> CallFailed:
-        gap_seconds = self._query_seconds / self._limiter.places
+        gap_seconds = self._query_seconds / self._limiter.limit
         half_empty_at = now + gap_seconds * MAX_WAITING / 2
         self._last_return_at = min(max(self._last_return_at, half_empty_at) + gap_seconds, now + MAX_RETURN_SECONDS)
         seconds = self._last_return_at - now

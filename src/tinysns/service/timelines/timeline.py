@@ -206,6 +206,8 @@ class Timeline:
         if self._state is State.STARTING:
             async with time_limit(None, sources.hold_seconds):
                 await sources.reads.barrier()
+            if self._deadline is not None:  # the wait for the barrier is no queue delay
+                self._deadline = Deadline.after(self._deadline.left_seconds)
         if self._subscription.admitted:
             self._seam_index = sources.hub.collect(self._subscription)
         else:  # the timeline is new, or a snapshot may have changed the token and the follows
