@@ -197,6 +197,15 @@ async def test_batches_that_follow_each_other_do_not_keep_an_overload_going(worl
     assert all(task.result() for task in batch)
 
 
+async def test_a_pause_ends_an_overload(world):
+    while not world.overloads:
+        await world.run(0.1, 2, limit=0.5, tells_deadline=False)
+    await world.run(1)
+    batch = [world.call() for _ in range(3 * CAPACITY)]
+    await world.run(4)
+    assert all(task.result() for task in batch)
+
+
 @pytest.mark.parametrize("options", [{}, {"limit": 0.3}, {"limit": 2, "tells_deadline": False}], ids=str)
 @pytest.mark.parametrize("load", [2, 5])
 async def test_an_overload_gets_quick_answers_at_full_rate_and_ends_with_its_cause(world, load, options):

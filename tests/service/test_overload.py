@@ -34,6 +34,7 @@ METHODS = dict(zip(READS, ("posts_page", "posts_page", "users_page", "list", "hi
 @pytest.fixture(autouse=True)
 def _shedding_lasts_and_spares_no_read(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limiter, "INTERVAL_SECONDS", 600.0)
+    monkeypatch.setattr(limiter, "TARGET_DELAY_SECONDS", math.inf)  # no pause ends it
     monkeypatch.setattr(rules, "TARGET_DELAY_SECONDS", -1.0)
 
 

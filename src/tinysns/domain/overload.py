@@ -1,12 +1,14 @@
 """Decide when a queue of reads sheds load, and when queueing is worth a report. runtime/limiter.py has the queue.
 
 Invariant: a queue rejects nothing before many of its reads have really timed out, in an interval in which it never
-drained. A batch that fits its deadline therefore completes, whatever has happened to the one before.
+drained. A batch that fits its deadline therefore completes, unless it begins during an overload.
 
 The state changes at the end of an *interval*, and "x3" means three intervals in a row:
 
     NORMAL --many misses--> LATE --misses x3-------> SHEDDING --x3--> PROBING --no growth x3, or idle--> NORMAL
        ^---------no more----'                           ^----growth----'
+
+An outage, or TARGET_DELAY_SECONDS without any read, leads from every state to NORMAL.
 
 Rejected: CoDel alone, which sheds every burst, and newest first, which starves callers that wait for each response.
 """

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Self
 
-from tinysns.domain.overload import INTERVAL_SECONDS, STATE_INTERVALS, TARGET_DELAY_SECONDS, Interval, Shedder, State
+from tinysns.domain.overload import INTERVAL_SECONDS, TARGET_DELAY_SECONDS, Interval, Shedder, State
 
 
 class Shed(Exception):
@@ -62,6 +62,7 @@ class Limiter:
         self._interval_began = -math.inf
         self._last_served = 0  # in the interval before
         self._last_run_seconds = 0.0
+        self._released_at = -math.inf
 
     def __len__(self) -> int:
         return self._running + len(self._waiting)
@@ -86,6 +87,8 @@ class Limiter:
         """Run the block in its turn, or raise Shed. A read without a `deadline` is never shed."""
         self._end_interval_if_due()
         self._note_length()
+        if not len(self) and _now() - self._released_at > TARGET_DELAY_SECONDS:
+            self._shedder.become(State.NORMAL, 0)
         if self._waiting or self._running >= self.limit:
             has_slot = await self._wait(deadline)
         else:
@@ -131,6 +134,7 @@ class Limiter:
     def _release(self) -> None:
         self._end_interval_if_due()
         self._running -= 1
+        self._released_at = _now()
         self._admit_waiting()
         self._note_length()
 
@@ -179,8 +183,7 @@ class Limiter:
         self._interval = Interval(first_length=len(self))
         self._note_length()
         self._interval_began = now
-        is_outdated = now - began > STATE_INTERVALS * INTERVAL_SECONDS
-        if is_outdated or began < self._serving_since():
+        if began < self._serving_since():
             self._shedder.become(State.NORMAL, len(self))
             return
         self._shedder.end_interval(ended)
