@@ -12,7 +12,7 @@ import threading
 import time
 from collections import Counter
 from collections.abc import AsyncIterator, Coroutine, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from typing import Any, Self
 
 import grpc
@@ -29,6 +29,8 @@ from tinysns.rpc.call_id import random_session
 from tinysns.rpc.calls import OVERLOAD_REPORT
 from tinysns.rpc.failures import CallFailed, abort
 from tinysns.rpc.server import Server
+from tinysns.runtime.limiter import Deadline, Limiter
+from tinysns.service.reads.load import slot
 from tinysns.service.timelines.news import Delivery, Ended
 from tinysns.service.timelines.shared_stream import SharedStream
 from tinysns.wire.v1 import (
@@ -180,6 +182,7 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         self.health_checks = 0
         self.overload_reports = 0
         self.is_shedding = False
+        self.limiter: Limiter | None = None  # with one, it sheds load as a real master does
         self.read_seconds = 0.0  # of each page, list, opening or further batch of stored posts; it serves one at a time
         self.reads = 0  # that it has served
         self.busy_seconds = 0.0
@@ -355,7 +358,8 @@ class Master(Process, sns_pb2_grpc.SnsServicer, master_pb2_grpc.MasterServicer):
         if self.is_shedding:
             raise CallFailed(grpc.StatusCode.RESOURCE_EXHAUSTED, "OVERLOADED", "too much waits", FULL_SECONDS)
         await self.cluster.takes_reads.wait()
-        await self._compute()
+        async with slot(self.limiter, Deadline.after(deadline_seconds)) if self.limiter is not None else nullcontext():
+            await self._compute()
         self.reads += 1
 
     async def _compute(self) -> None:

@@ -15,6 +15,8 @@ from tests.waiting import until
 from tinysns.client import Client, Definite, Limits, Reason, Session, Unreachable
 from tinysns.client._links import timing
 from tinysns.client._links.read_limit import MAX_READS
+from tinysns.runtime.limiter import Limiter
+from tinysns.service.reads.load import MAX_RUNNING
 
 pytestmark = pytest.mark.usefixtures("session")
 
@@ -136,12 +138,15 @@ async def test_a_chosen_master_that_returns_too_late_is_no_overload(cluster: Clu
 
 
 @pytest.mark.seconds
-@pytest.mark.parametrize("clients", [1, 10])
-async def test_clients_hold_an_overload_back_and_recover_from_it(cluster: Cluster, clients: int) -> None:
-    """These masters never shed, so the clients must notice the overload by themselves."""
+@pytest.mark.parametrize(("clients", "masters_shed"), [(1, False), (10, False), (20, True)])
+async def test_clients_hold_an_overload_back_and_recover_from_it(
+    cluster: Cluster, clients: int, masters_shed: bool
+) -> None:
+    """If masters never shed, the clients must notice the overload by themselves. Otherwise, they must not forget it."""
     capacity, latencies = 60, list[float]()
     for master in cluster.masters:
         master.read_seconds = len(cluster.masters) / capacity
+        master.limiter = Limiter(MAX_RUNNING, lambda: None) if masters_shed else None
 
     async def read(client: Client) -> None:
         began = now()

@@ -137,6 +137,14 @@ async def test_sustained_queueing_is_reported_once_and_within_ten_seconds(world,
     assert not world.queueing.is_on(world.now)
 
 
+async def test_a_mild_overload_is_reported_although_the_speed_of_the_server_varies(world):
+    await world.run(3, 1.2)
+    for _ in range(2):
+        await world.run(2, 0.9)  # as if the server were a third faster
+        await world.run(1, 1.2)
+    assert world.reports
+
+
 @pytest.mark.parametrize("load", [2, 4])
 async def test_bursts_of_a_few_seconds_are_not_reported(world, load):
     for _ in range(3):

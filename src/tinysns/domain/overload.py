@@ -8,7 +8,8 @@ The state changes at the end of an *interval*, and "x3" means three intervals in
     NORMAL --many misses--> LATE --misses x3-------> SHEDDING --x3--> PROBING --no growth x3, or idle--> NORMAL
        ^---------no more----'                           ^----growth----'
 
-An outage, or TARGET_DELAY_SECONDS without any read, leads from every state to NORMAL.
+An outage, or TARGET_DELAY_SECONDS without any read, leads from every state to NORMAL. A client returns from NORMAL to
+PROBING if its masters are still slow (client/_links/read_limit.py).
 
 Rejected: CoDel alone, which sheds every burst, and newest first, which starves callers that wait for each response.
 """
@@ -21,7 +22,8 @@ INTERVAL_SECONDS = 1.0
 TARGET_DELAY_SECONDS = 0.2  # as in CoDel: the acceptable queue delay. It is long enough to keep all slots busy
 STATE_INTERVALS = 3
 MAX_MISSED_PER_SERVED = 0.5  # a few impatient callers stay below this ratio
-MIN_TREND = 0.05  # a queue grows or drains if its length changes by more than this share of the served reads
+MIN_GROWTH = 0.05  # a queue grows if its length rises by more than this share of the served reads
+MIN_DRAIN = 0.15  # the same for a fall; this is more, because the speed of a busy host varies by about so much
 SUSTAINED_SECONDS = 4.5  # operators see queueing that has lasted for so long, and for as long after its end
 MAX_GAP_SECONDS = 2.5  # queueing lasts while its signs follow each other within this time
 
@@ -57,12 +59,12 @@ class Interval:
 
     @property
     def has_grown(self) -> bool:
-        return self.has_waiting and self.last_length - self.first_length > MIN_TREND * self.served
+        return self.has_waiting and self.last_length - self.first_length > MIN_GROWTH * self.served
 
     @property
     def shows_queueing(self) -> bool:
         """Whether the queue has rejected reads, or is *standing* as in CoDel. A burst that drains does not count."""
-        drains = self.first_length - self.last_length > MIN_TREND * self.served
+        drains = self.first_length - self.last_length > MIN_DRAIN * self.served
         return self.rejected > 0 or (self.has_waiting and self.min_delay_seconds > TARGET_DELAY_SECONDS and not drains)
 
 

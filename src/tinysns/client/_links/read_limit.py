@@ -4,14 +4,18 @@ Waiting also lets the balancer choose each master late, when it knows their late
 be too much, so the *window* follows AIMD, as in TCP. It is halved when a read is shed by all masters or times out
 there, and during an overload also after a slow response. It grows by one read for each response, but during an overload
 only for each window of them.
+
+The queue of a small client is often idle, even while the masters are overloaded. A slow response soon after a shed read
+therefore resumes the overload. Otherwise, such clients would fill the masters' queues again for a whole deadline.
 """
 
 import asyncio
+import math
 from collections.abc import AsyncIterator, Collection, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from functools import partial
 
-from tinysns.client._links import link
+from tinysns.client._links import link, timing
 from tinysns.client._links.pool import Pool
 from tinysns.client.errors import Unreachable
 from tinysns.domain.overload import INTERVAL_SECONDS, State
@@ -31,6 +35,7 @@ class ReadLimit:
         self._pool, self._only = pool, only
         self._limiter = Limiter(self._max_window, self._report_queueing, partial(pool.serving_since, only))
         self._window_cut = 0.0  # by how much the window is below its maximum
+        self._shed_at = -math.inf
         self._catching_up = 0
         self._served_since_report = 0
 
@@ -48,10 +53,11 @@ class ReadLimit:
                 has_slot = True
                 if not was_closed:
                     self._pool.raise_if_closed()
-                sent_at = asyncio.get_running_loop().time()
+                sent_at = _now()
                 yield
-                self._note_response(asyncio.get_running_loop().time() - sent_at)
+                self._note_response(_now() - sent_at)
         except Shed as e:
+            self._shed_at = _now()
             if has_slot:
                 self._set_window(self._window / 2)
             raise _overloaded(str(e)) from None
@@ -89,9 +95,12 @@ class ReadLimit:
 
     def _note_response(self, latency_seconds: float) -> None:
         self._served_since_report += 1
+        is_slow = latency_seconds > INTERVAL_SECONDS
+        if is_slow and _now() - self._shed_at < timing.AVOID_SECONDS:
+            self._limiter.resume_probing()
         if self._limiter.state is State.NORMAL:
             self._set_window(self._window + 1)
-        elif latency_seconds > INTERVAL_SECONDS:
+        elif is_slow:
             self._set_window(self._window / 2)
         else:
             self._set_window(self._window + 1 / max(1, self._window))
@@ -102,6 +111,10 @@ class ReadLimit:
             self._served_since_report = 0
             for serving in self._pool.in_state(link.State.SERVING):
                 serving.report_overload()
+
+
+def _now() -> float:
+    return asyncio.get_running_loop().time()
 
 
 def _overloaded(rejection: str = "") -> Unreachable:
