@@ -10,7 +10,7 @@ from unittest import mock
 import pytest
 
 from tests.client.double import FULL_SECONDS, NOWHERE, Cluster
-from tests.client.virtual_time import ROUND_TRIPS_SECONDS, now, takes
+from tests.client.virtual_time import ROUND_TRIPS_SECONDS, Network, now, takes
 from tests.waiting import until
 from tinysns.client import Client, Definite, Limits, Reason, Session, Unreachable
 from tinysns.client._links import timing
@@ -170,6 +170,25 @@ async def test_clients_hold_an_overload_back_and_recover_from_it(
         assert median(served) < 3
         await offer(0.5, 6)
         assert max(await offer(0.5, 5)) < 0.5
+
+
+@pytest.mark.parametrize("delay", ["a stall", "a slow network"])
+async def test_a_delay_after_a_rejection_is_no_overload(
+    cluster: Cluster, client: Client, network: Network, delay: str
+) -> None:
+    await client.list("ada")
+    with cluster.shedding(), pytest.raises(Unreachable):
+        await client.list("ada")
+    if delay == "a stall":
+        cluster.takes_reads.clear()
+        asyncio.get_running_loop().call_later(5, cluster.takes_reads.set)
+        await asyncio.gather(*(client.list("ada") for _ in range(5 * MAX_READS)))
+        return
+    network.delay_seconds = lambda: 0.55
+    async with asyncio.TaskGroup() as reads:
+        for _ in range(200):
+            reads.create_task(client.list("ada"))
+            await asyncio.sleep(0.2)
 
 
 @pytest.mark.parametrize(("seconds", "is_reported"), [(1, False), (5, True)])

@@ -1,15 +1,16 @@
 """Decide when a queue of reads sheds load, and when queueing is worth a report. runtime/limiter.py has the queue.
 
 Invariant: a queue rejects nothing before many of its reads have really timed out, in an interval in which it never
-drained. A batch that fits its deadline therefore completes, unless it begins during an overload.
+drained. A batch that fits its deadline therefore completes, unless it begins during an overload, or
+keeps growing right after one.
 
 The state changes at the end of an *interval*, and "x3" means three intervals in a row:
 
     NORMAL --many misses--> LATE --misses x3-------> SHEDDING --x3--> PROBING --no growth x3, or idle--> NORMAL
        ^---------no more----'                           ^----growth----'
 
-An outage, or TARGET_DELAY_SECONDS without any read, leads from every state to NORMAL. A client returns from NORMAL to
-PROBING if its masters are still slow (client/_links/read_limit.py).
+An outage, or TARGET_DELAY_SECONDS without any read, leads from every state to NORMAL. A client goes from NORMAL to
+WARY if its masters still seem overloaded (client/_links/read_limit.py), and leaves that state like PROBING.
 
 Rejected: CoDel alone, which sheds every burst, and newest first, which starves callers that wait for each response.
 """
@@ -37,6 +38,8 @@ class State(Enum):
     """Reads are also rejected after TARGET_DELAY_SECONDS, so that the others get a low latency."""
     PROBING = auto()
     """As in LATE, to see whether the queue grows again. Rejections cannot show that, because callers may retry."""
+    WARY = auto()
+    """Nothing is rejected, but a queue that grows again starts shedding without waiting for misses."""
 
 
 @dataclass(slots=True)
@@ -73,12 +76,12 @@ class Shedder:
 
     def __init__(self) -> None:
         self.state = State.NORMAL
-        self._intervals = 0  # in this state; in PROBING, only those since the last growth
+        self._intervals = 0  # in this state; in PROBING and WARY, only those since the last growth
         self._entry_length = 0  # of the queue, when this state began
 
     def rejects(self, waited_seconds: float, left_seconds: float, run_seconds: float) -> bool:
         """`run_seconds`: how long the last read has needed in its slot. A read with most of its time left may try."""
-        if self.state is State.NORMAL:
+        if self.state in (State.NORMAL, State.WARY):
             return False
         would_time_out = left_seconds < 2 * min(run_seconds, waited_seconds)
         return would_time_out or (self.state is State.SHEDDING and waited_seconds > TARGET_DELAY_SECONDS)
@@ -97,13 +100,13 @@ class Shedder:
                 self.become(State.SHEDDING, length)
             case State.SHEDDING if is_due:
                 self.become(State.PROBING, length)
-            case State.PROBING if interval.was_idle:
+            case State.PROBING | State.WARY if interval.was_idle:
                 self.become(State.NORMAL, length)
-            case State.PROBING if interval.has_many_misses or self._has_backlog(interval):
+            case State.PROBING | State.WARY if interval.has_many_misses or self._has_backlog(interval):
                 self.become(State.SHEDDING, length)
-            case State.PROBING if interval.has_grown or interval.rejected:
+            case State.PROBING | State.WARY if interval.has_grown or interval.rejected:
                 self._intervals = 0
-            case State.PROBING if is_due:
+            case State.PROBING | State.WARY if is_due:
                 self.become(State.NORMAL, length)
 
     def become(self, state: State, length: int) -> None:

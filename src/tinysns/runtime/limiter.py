@@ -115,10 +115,10 @@ class Limiter:
             return True
         return False
 
-    def resume_probing(self) -> None:
-        """Take back the end of an overload, which has only moved to the queue behind this one."""
+    def become_wary(self) -> None:
+        """Note that a recent overload may only have moved to the queue behind this one."""
         if self.state is State.NORMAL:
-            self._shedder.become(State.PROBING, len(self))
+            self._shedder.become(State.WARY, len(self))
 
     def set_limit(self, limit: int) -> None:
         self.limit = limit

@@ -5,8 +5,9 @@ be too much, so the *window* follows AIMD, as in TCP. It is halved when a read i
 there, and during an overload also after a slow response. It grows by one read for each response, but during an overload
 only for each window of them.
 
-The queue of a small client is often idle, even while the masters are overloaded. A slow response soon after a shed read
-therefore resumes the overload. Otherwise, such clients would fill the masters' queues again for a whole deadline.
+The queue of a small client is often idle, even while the masters are overloaded. It therefore becomes WARY if the
+masters shed a read while others wait here, or respond slowly soon after a rejection. Otherwise, such clients would
+again build a backlog that lasts for a whole deadline.
 """
 
 import asyncio
@@ -26,6 +27,7 @@ MAX_READS = 64  # keep the masters of the largest cluster busy
 # On its master, an opening waits for a batch of each timeline that is catching up. With a fixed window, the time to
 # open a burst of long histories would therefore grow with the square of their number.
 OPENINGS_PER_CATCH_UP = 8
+_BASE_RISE = 0.05  # seconds per second: the base latency follows a network that has become slower, but no growing queue
 
 
 class ReadLimit:
@@ -35,7 +37,8 @@ class ReadLimit:
         self._pool, self._only = pool, only
         self._limiter = Limiter(self._max_window, self._report_queueing, partial(pool.serving_since, only))
         self._window_cut = 0.0  # by how much the window is below its maximum
-        self._shed_at = -math.inf
+        self._shed_at = self._slowed_at = -math.inf
+        self._base = _BaseLatency()
         self._catching_up = 0
         self._served_since_report = 0
 
@@ -55,11 +58,13 @@ class ReadLimit:
                     self._pool.raise_if_closed()
                 sent_at = _now()
                 yield
-                self._note_response(_now() - sent_at)
+                self._note_response(sent_at)
         except Shed as e:
             self._shed_at = _now()
             if has_slot:
                 self._set_window(self._window / 2)
+                if len(self._limiter) > self._limiter.limit:
+                    self._limiter.become_wary()
             raise _overloaded(str(e)) from None
         except TimeoutError:
             if deadline.began < self._pool.serving_since(self._only):  # an outage has delayed this read
@@ -93,17 +98,18 @@ class ReadLimit:
         self._window_cut = max(0, self._max_window - max(1, window))
         self._limiter.set_limit(int(self._window) + OPENINGS_PER_CATCH_UP * self._catching_up)
 
-    def _note_response(self, latency_seconds: float) -> None:
+    def _note_response(self, sent_at: float) -> None:
         self._served_since_report += 1
-        is_slow = latency_seconds > INTERVAL_SECONDS
+        is_slow = self._base.excess_seconds(_now() - sent_at) > INTERVAL_SECONDS
         if is_slow and _now() - self._shed_at < timing.AVOID_SECONDS:
-            self._limiter.resume_probing()
+            self._limiter.become_wary()
         if self._limiter.state is State.NORMAL:
             self._set_window(self._window + 1)
-        elif is_slow:
-            self._set_window(self._window / 2)
-        else:
+        elif not is_slow:
             self._set_window(self._window + 1 / max(1, self._window))
+        elif sent_at >= self._slowed_at:  # once per round trip, because one stall delays all reads in flight
+            self._slowed_at = _now()
+            self._set_window(self._window / 2)
 
     def _report_queueing(self) -> None:
         """Tell the masters, which cannot see this queue. A report costs each one a health check, hence the budget."""
@@ -111,6 +117,19 @@ class ReadLimit:
             self._served_since_report = 0
             for serving in self._pool.in_state(link.State.SERVING):
                 serving.report_overload()
+
+
+class _BaseLatency:
+    """The latency of a read that does not queue, as in TCP Vegas: the lowest recent one."""
+
+    def __init__(self) -> None:
+        self._seconds, self._measured_at = math.inf, 0.0
+
+    def excess_seconds(self, latency_seconds: float) -> float:
+        """Note a latency, and return the part of it that a smaller window could save."""
+        self._seconds = min(latency_seconds, self._seconds + _BASE_RISE * (_now() - self._measured_at))
+        self._measured_at = _now()
+        return latency_seconds - self._seconds
 
 
 def _now() -> float:
