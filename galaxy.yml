@@ -33,6 +33,6 @@ build_ignore:
   - tests
   - src/[!t]*
   - src/*.egg-info
-  - src/tinysns/[!_ls]*  # keeps the version,
+  - src/tinysns/[!_dls]*  # keeps the version, the domain,
   - src/tinysns/local/[!a]*  # the code that creates certificates,
-  - src/tinysns/s[!t]*  # and the schema
+  - src/tinysns/s[!t]*  # and the formats of the database and its backups

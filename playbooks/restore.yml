@@ -66,6 +66,21 @@
       ansible.builtin.set_fact:
         restore_held: "{{ restore_look.stdout | from_json }}"
 
+    - name: Verify the backup on this machine
+      ansible.builtin.import_role:
+        name: tinysns.cluster.master
+        tasks_from: check_backup.yml
+      vars:
+        master_backup_file: "{{ restore_path }}"
+        master_backup_indexes: "{{ restore_all_held | map(attribute='applied_index') | list }}"
+
+    - name: Require an intact backup
+      ansible.builtin.assert:
+        that: master_backup_checked.rc == 0
+        fail_msg: "Nothing was changed, because {{ master_backup_checked.stderr }}"
+        quiet: true
+      run_once: true
+
     - name: Require a confirmation before replacing users
       ansible.builtin.assert:
         that: restore_unnamed | length == 0
@@ -86,8 +101,6 @@
         restore_done: >-
           A restore created that cluster and was interrupted at its end. To keep the cluster, run playbooks/start.yml.
 
-    # The new log starts after every index that these hosts can reach before they stop, so that clients never see an
-    # index twice.
     - name: Choose the id and the first log index of the new cluster
       ansible.builtin.set_fact:
         restore_plan: "{{ restore_left.plans | first | default(restore_new, true) }}"
@@ -95,7 +108,7 @@
       vars:
         restore_new:
           cluster_id: "{{ lookup('ansible.builtin.password', '/dev/null') | to_uuid }}"
-          applied_index: "{{ restore_all_held | map(attribute='applied_index') | max + 100000 }}"
+          applied_index: "{{ master_backup_checked.stdout }}"
 
     - name: Upload and prepare the backup
       ansible.builtin.import_role:
@@ -163,6 +176,7 @@
           - "cluster   {{ restore_plan.cluster_id }}, {{ (restore_end.stdout | from_json).users }} users"
           - "old data  on each host: {{ restore_held.data }}/replaced-*"
           - "next      {{ restore_again if restore_lost | length > 0 else restore_check }}"
+          - "then      run playbooks/backup.yml at once: restoring an earlier backup again could reuse positions"
       run_once: true
       when: not ansible_check_mode
       vars:

@@ -1,4 +1,4 @@
-"""Playbooks that copy the data leave the master's reserve alone, and remove the copies of interrupted playbooks.
+"""Playbooks that copy the data spare the master's reserve, accept no corrupt copy, and remove interrupted ones.
 
 The host is this machine. Its `sns` checks no room, like that of an earlier release.
 """
@@ -16,39 +16,48 @@ import yaml
 
 from tests.ansible.playbook import BIN, REPOSITORY, Outcome, play
 from tests.ansible.test_playbooks import only_room, with_another_sns
+from tinysns.domain.positions import index_after_restore
+from tinysns.storage import backups
+from tinysns.storage.damage import Unreadable
 from tinysns.storage.schema import write_empty
 
 pytestmark = pytest.mark.ansible
 
-STATUS = {"leader": "a", "masters": [{"name": "a", "serving": True, "applied_index": 1}]}
 CONTENTS = {"cluster_id": "c1", "applied_index": 1, "users": 0, "follows": 0, "posts": 0}
 HELD = {"state": "founded", "cluster_id": "c1", "users": 0, "applied_index": 1, "plan": None}
-# With PAUSE, a backup waits after its copy until that pipe is closed.
+# Each file NAME.corrupt is the error of one backup. With PAUSE, a backup waits after its copy until that pipe closes.
 SNS = """#!/bin/sh
 for last; do :; done
 case "$1 $2" in
   "status --json") echo '{status}' ;;
   "backup --at-least")
-    echo posts > "$last"
+    for error in {folder}/*.corrupt; do test -e "$error" && cat "$error" >&2 && rm "$error" && exit 1; done
+    cp {folder}/made.db "$last"
     if [ -n "$PAUSE" ]; then {{ echo > "$PAUSE.reached"; cat; }} < "$PAUSE"; fi
     echo '{contents}' ;;
   "restore look") echo '{held}' ;;
-  "restore prepare") echo "$(cat "$last") is damaged" >&2; exit 1 ;;
+  "restore prepare") cmp "$last" {folder}/made.db && echo "Error: $last is damaged; $4 $6" >&2; exit 1 ;;
 esac
 """
 MORE_THAN_ANY_DISK_MB = 999_999_000
 
 
 class Host:
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, names: str = "a") -> None:
+        """Each letter of `names` is a name of this machine. The first one leads, and the last one is ahead."""
+        masters = [{"name": name, "serving": True, "applied_index": n} for n, name in enumerate(names, 1)]
         self.folder, self.data, self.room, self.backups = folder, folder / "data", folder / "a room", folder / "backups"
         self.room.mkdir()
         (self.data / "state/0").mkdir(parents=True)
         (self.data / "state/current").write_text("0\n")
         write_empty(self.data / "state/0/sns.db", "c1")
         self.set_reserve(64)
-        answers = {"status": STATUS, "contents": CONTENTS, "held": HELD | {"data": str(self.data)}}
-        (folder / "sns").write_text(SNS.format(**{name: json.dumps(value) for name, value in answers.items()}))
+        answers = {"status": {"leader": "a", "masters": masters}, "contents": CONTENTS}
+        answers["held"] = HELD | {"data": str(self.data)}
+        texts = {name: json.dumps(value) for name, value in answers.items()}
+        (folder / "sns").write_text(SNS.format(folder=folder, **texts))
+        self.made = folder / "made.db"
+        backups.make(self.data / "state", self.made, 0, 0)
         (folder / "sns").chmod(0o755)
         (folder / "backup.yml").write_text(with_another_sns("backup.yml", folder))
         restore = (REPOSITORY / "playbooks/restore.yml").read_text().replace("/usr/local/bin/sns", str(folder / "sns"))
@@ -60,7 +69,8 @@ class Host:
             "ansible_python_interpreter": sys.executable,
         }
         settings |= {"tinysns_config": str(folder), "backup_folder": str(self.backups)}
-        groups = {group: {"hosts": {"a": {}}} for group in ("router", "masters", "slaves")}
+        groups = {group: {"hosts": dict.fromkeys(names)} for group in ("masters", "slaves")}
+        groups["router"] = {"hosts": {"a": None}}
         (folder / "hosts.yml").write_text(yaml.safe_dump({"all": {"children": groups, "vars": settings}}))
 
     def set_reserve(self, reserve_mb: int) -> None:
@@ -119,7 +129,31 @@ def test_a_backup_removes_the_copies_of_interrupted_ones_only(host: Host) -> Non
         assert host.copies() == [running]
     assert first.returncode == 0
     assert list(host.room.rglob("*")) == [own, own / "mine.db"]
-    assert {(path.suffix, path.read_text()) for path in host.backups.iterdir()} == {(".db", "posts\n")}
+    assert {(path.suffix, path.read_bytes()) for path in host.backups.iterdir()} == {(".db", host.made.read_bytes())}
+
+
+@pytest.mark.parametrize("corrupt", [1, pytest.param(3, marks=pytest.mark.tier("long"))])
+def test_a_backup_names_hosts_with_corrupt_data_and_uses_another_one(tmp_path: Path, corrupt: int) -> None:
+    host = Host(tmp_path, "abc")
+    for number in range(corrupt):
+        (tmp_path / f"{number}.corrupt").write_text(f"Error: {Unreadable(Path('sns.db'), 'a text is not UTF-8')}")
+    outcome = host.run("backup.yml")
+    assert "c: sns.db is damaged or its disk cannot read it (a text is not UTF-8)." in outcome.prose
+    if corrupt == 1:
+        assert "b has made the backup" in outcome.succeeded().prose
+        assert "replace.yml -e replace_host=c -e replace_discard=yes" in outcome.prose
+    else:
+        assert (outcome.status, "a: sns.db is damaged" in outcome.prose) == (2, True)
+    assert (len([*host.backups.glob("*")]), host.copies()) == (corrupt == 1, [])
+
+
+@pytest.mark.tier("long")  # two runs of Ansible
+def test_a_wrong_checksum_is_found_on_this_machine(host: Host) -> None:
+    host.made.write_bytes(host.made.read_bytes().replace(b"c1", b"c2"))
+    backup, restore = host.run("backup.yml"), host.run("restore.yml", "-e", f"restore_from={host.made}")
+    assert (backup.status, restore.status, os.listdir(host.backups)) == (2, 2, [])
+    assert "has a wrong checksum" in backup.prose
+    assert f"{host.made} has a wrong checksum" in restore.prose
 
 
 @pytest.mark.parametrize(("mount_of", "needed_mb"), [("/", 10), ("$2", 20)], ids=["one mount", "two mounts"])
@@ -130,9 +164,11 @@ def test_an_upload_counts_twice_between_two_mounts_of_one_disk(host: Host, mount
 
 @pytest.mark.tier("long")  # three runs of Ansible
 def test_a_restore_keeps_the_reserve_and_leaves_no_upload(host: Host) -> None:
-    (file := host.folder / "file.db").write_text("the upload")
+    file = host.made
     host.run("restore.yml", "-e", f"restore_from={file}", "--check").succeeded()
-    assert "the upload is damaged" in host.run("restore.yml", "-e", f"restore_from={file}").prose
+    refused = host.run("restore.yml", "-e", f"restore_from={file}").prose
+    assert f"{file} is damaged" in refused
+    assert f" {index_after_restore(HELD['applied_index'])}" in refused, "the log begins after that of the host"
     assert os.listdir(host.data) == ["state"]
     host.set_reserve(MORE_THAN_ANY_DISK_MB)
     (host.data / ".tinysns-upload").write_text("of an interrupted restore")

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.ansible.stand_ins import DELETION, StandIns
+from tests.storage.logs import empty_backup
 
 pytestmark = pytest.mark.ansible
 
@@ -33,7 +34,8 @@ def test_a_replacement_deletes_nothing(tmp_path: Path) -> None:
 @pytest.mark.usefixtures("each_ansible")
 def test_a_restore_creates_no_cluster(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=3, masters="123")
-    assert_no_run_gets_to("sns restore confirm", hosts, "playbooks/restore.yml", "-e", f"restore_from={__file__}")
+    option = f"restore_from={empty_backup(tmp_path)}"
+    assert_no_run_gets_to("sns restore confirm", hosts, "playbooks/restore.yml", "-e", option)
 
 
 @pytest.mark.minutes

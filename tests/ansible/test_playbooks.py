@@ -21,6 +21,7 @@ from chaos.hosts.inventory import read_inventory
 from tests.ansible.control_machines import programs_of
 from tests.ansible.playbook import BIN, REPOSITORY, Outcome, play
 from tests.ansible.stand_ins import DELETION, StandIns
+from tests.storage.logs import empty_backup
 from tinysns.storage.schema import write_empty
 
 pytestmark = pytest.mark.ansible
@@ -168,7 +169,8 @@ def test_a_deploy_restarts_each_outdated_slave_once_and_the_leader_last(tmp_path
 
 @pytest.mark.usefixtures("each_ansible")
 def test_a_restore_replaces_no_users_without_consent(tmp_path: Path) -> None:
-    run = StandIns(tmp_path, voters=1, masters="1", users=2).run("playbooks/restore.yml", f"-erestore_from={__file__}")
+    hosts = StandIns(tmp_path, voters=1, masters="1", users=2)
+    run = hosts.run("playbooks/restore.yml", f"-erestore_from={empty_backup(tmp_path)}")
     assert "-e restore_replaces=c1" in run.outcome.errors
     assert run.machines("sns restore prepare") == set()
 

@@ -11,12 +11,13 @@ import yaml
 from tests.ansible.control_machines import programs_of
 from tests.ansible.playbook import REPOSITORY, Outcome, play
 from tests.ansible.stand_ins import WRONG_PASSWORD, Run, StandIns
+from tests.storage.logs import empty_backup
 
 pytestmark = pytest.mark.ansible
 
 PLAYBOOKS = sorted(path.name for path in REPOSITORY.glob("playbooks/*.yml"))
 ALL = ("m1", "m2", "m3", "m4")
-CONSENT = f"-edestroy_confirm=yes replace_host=h3 restore_from={__file__} skip_unreachable=true"
+CONSENT = "-edestroy_confirm=yes replace_host=h3 skip_unreachable=true"
 
 SSH = 'for command; do :; done; exec sh -c "$command"'
 # The prompt is that of sudo-rs 0.2.15. The command runs as the user of the test.
@@ -44,7 +45,7 @@ def test_no_playbook_repeats_a_wrong_password(
 ) -> None:
     settings: dict[str, object] = {"collect_logs_folder": str(tmp_path), "backup_folder": str(tmp_path)}
     hosts = StandIns(tmp_path, voters=3, masters="123", readers="4", wrong_password=wrong, settings=settings)
-    run = hosts.run(f"playbooks/{playbook}", CONSENT, *options)
+    run = hosts.run(f"playbooks/{playbook}", CONSENT, f"-erestore_from={empty_backup(tmp_path)}", *options)
     assert max(attempts(run).values(), default=0) <= 1, run.outcome.output
     if not options and playbook != "status.yml":  # it needs no root
         assert "check the password" in run.outcome.prose

@@ -18,6 +18,8 @@ from tests.lab.inventories import inventory, write
 from tests.lab.own_lab import Lab
 from tests.lab.release_file import release_file, releases
 from tests.lab.service import DATA, FEW, HOSTS, SLAVE, Load, Service
+from tinysns.domain.positions import index_after_restore
+from tinysns.storage import backups
 
 pytestmark = [pytest.mark.lab, pytest.mark.tier("ci"), pytest.mark.timeout(3600)]
 
@@ -120,5 +122,7 @@ def restore(service: Service, hosts: str, backup: Path) -> None:
     assert "-e restore_replaces=" in refused.prose
     assert (refused.status != 0, refused.changed) == (True, {})
     service.on_all(f"sudo systemctl stop {SLAVE}; sudo find {DATA}/tinysns -mindepth 1 -delete")
-    play(*playbook).succeeded()
+    assert "playbooks/backup.yml at once" in play(*playbook).succeeded().prose
     service.healthy()
+    first_index = index_after_restore(backups.check(backup).applied_index)
+    assert int(service.on("h1", "sns-sql 'SELECT installed_index FROM meta'")) == first_index

@@ -12,7 +12,8 @@ from tests.master.test_founding import Interrupted, settings
 from tests.router.support import free_address
 from tests.storage.logs import entry, lower_level
 from tinysns.domain import levels
-from tinysns.domain.writes import Command, Follow, Login, Post
+from tinysns.domain.positions import end_of, index_after_restore
+from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES, Command, Follow, Login, Post
 from tinysns.master import founding, restoring
 from tinysns.master.member_data import ROLLED_BACK
 from tinysns.master.restoring import host_data
@@ -26,11 +27,12 @@ from tinysns.storage.schema import StateError
 from tinysns.storage.state import StateMachine
 
 OLD, NEW = "old-cluster", "new-cluster"
-BEGIN = 90  # where the new log begins
+AGE = 5_000_000  # the log index after some weeks
+BEGIN = index_after_restore(AGE)
 
 
 def host_with_posts(folder: Path, cluster_id: str = OLD) -> MasterSettings:
-    """A master with two users, one follow and one post, at log index 5."""
+    """A master with two users, one follow and one post, at the log index AGE."""
     folder.mkdir(exist_ok=True)
     host = settings(folder)
     founding.invite(host, cluster_id)
@@ -38,7 +40,7 @@ def host_with_posts(folder: Path, cluster_id: str = OLD) -> MasterSettings:
     writes = (Login("ann"), Login("bob"), Follow("bob", "ann"), Post("ann", ("hello",)))
     commands = [Command(7, number, write) for number, write in enumerate(writes, 1)]
     state = StateMachine.open(host.data / "state", cluster_id)
-    state.apply([entry(5, *commands)], 5)
+    state.apply([entry(AGE, *commands)], AGE)
     state.close()
     return host
 
@@ -46,14 +48,14 @@ def host_with_posts(folder: Path, cluster_id: str = OLD) -> MasterSettings:
 @pytest.fixture
 def backup(tmp_path: Path) -> Path:
     host, file = host_with_posts(tmp_path / "first"), tmp_path / "backup.db"
-    assert backups.make(host.data / "state", file, 5, 0.0) == Contents(OLD, 5, 2, 1, 1)
+    assert backups.make(host.data / "state", file, AGE, 0.0) == Contents(OLD, AGE, 2, 1, 1)
     return file
 
 
 def test_a_backup_of_an_earlier_release_starts_at_the_newest_level(tmp_path: Path) -> None:
     old, new, file = host_with_posts(tmp_path / "old"), host_with_posts(tmp_path / "new"), tmp_path / "backup.db"
     lower_level(old.data / "state", levels.OLDEST)
-    backups.make(old.data / "state", file, 5, 0.0)
+    backups.make(old.data / "state", file, AGE, 0.0)
     restore(new, file, OLD)
     with closing(StateMachine.open(new.data / "state", NEW)) as state:
         assert state.level == levels.NEWEST
@@ -65,7 +67,7 @@ def restore(host: MasterSettings, backup: Path, named: str = "") -> None:
     if host_data(host).plan is None and host_data(host).cluster_id != NEW:
         upload = host.data / "upload.db"
         upload.write_bytes(backup.read_bytes())
-        restoring.prepare(host, upload, NEW, BEGIN)
+        restoring.prepare(host, upload, NEW, 0)
     restoring.replace(host, named)
     founding.confirm(host)
 
@@ -94,6 +96,30 @@ def test_a_cluster_begins_with_a_backup(tmp_path: Path, backup: Path) -> None:
     backups.end(host.data)
     assert host_data(host) == restoring.HostData("founded", NEW, 2, BEGIN, None)
     assert posts(host) == ["hello"]
+
+
+def test_positions_stay_exact_as_json_numbers_through_a_hundred_restores() -> None:
+    index = 0
+    for _ in range(100):
+        index = index_after_restore(index + 300_000_000)
+    assert end_of(index) < 2**53
+
+
+@pytest.mark.parametrize(("entries_left", "is_kept"), [(1, True), (0, False)])
+def test_a_key_keeps_its_age_in_a_restore(tmp_path: Path, entries_left: int, is_kept: bool) -> None:
+    def post(folder: Path, cluster_id: str, session: int, idle_entries: int) -> int:
+        with closing(StateMachine.open(folder / "state", cluster_id)) as state:
+            index = state.applied_index + 1
+            keyed = Command(session, 1, Post("ann", ("once",)), since=index - 1, key_session=99)
+            (effect,) = state.apply([entry(index, keyed)], index + idle_entries)
+            return effect.answer.position
+
+    old, new = host_with_posts(tmp_path / "old"), settings(tmp_path)
+    first = post(old.data, OLD, 8, SESSION_LIFETIME_ENTRIES - entries_left)
+    backups.make(old.data / "state", tmp_path / "backup.db", 0, 0.0)
+    restore(new, tmp_path / "backup.db")
+    again = post(new.data, NEW, 9, 0)
+    assert again == first if is_kept else again > end_of(BEGIN)
 
 
 def test_a_restore_replaces_only_named_or_empty_hosts_and_keeps_old_data(tmp_path: Path, backup: Path) -> None:
@@ -162,16 +188,13 @@ def test_a_log_on_a_disk_of_its_own_is_refused_while_the_old_cluster_serves(
 
 def test_a_backup_of_a_state_that_is_behind_is_refused(tmp_path: Path) -> None:
     host = host_with_posts(tmp_path / "first")
-    with pytest.raises(StateError, match="is at 5, behind 6; back up another host"):
-        backups.make(host.data / "state", tmp_path / "backup.db", 6, 0.0)
+    with pytest.raises(StateError, match=f"is at {AGE}, behind {AGE + 1}; back up another host"):
+        backups.make(host.data / "state", tmp_path / "backup.db", AGE + 1, 0.0)
 
 
 def test_an_incomplete_backup_is_refused(tmp_path: Path, backup: Path) -> None:
     host = settings(tmp_path)
     backup.write_bytes(backup.read_bytes()[:9000])
-    with pytest.raises(StateError, match="use another backup"):
-        backups.prepare(host.data, backup, NEW, BEGIN)
-    backup.write_bytes(b"posts\n" * 100)
     with pytest.raises(StateError, match="use another backup"):
         backups.prepare(host.data, backup, NEW, BEGIN)
     assert host_data(host) == restoring.HostData("empty", "", 0, 0, None)

@@ -11,7 +11,7 @@ from tinysns.domain.writes import Answer, Command, Follow, Login, Outcome, Post,
 from tinysns.storage.entries import Item, encode_command, encode_item
 from tinysns.storage.layout import database_in_force
 from tinysns.storage.lookups import Lookups
-from tinysns.storage.schema import write_level
+from tinysns.storage.schema import write_empty, write_level
 from tinysns.storage.snapshots import Staged
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import log_pb2
@@ -43,6 +43,12 @@ def lose_first_page(database: Path, table: str) -> None:
     with database.open("r+b") as file:
         file.seek((roots[table] - 1) * page_bytes)
         file.write(bytes(page_bytes))
+
+
+def empty_backup(folder: Path) -> Path:
+    """Return a backup without users, and without a checksum."""
+    write_empty(path := folder / "empty.db", CLUSTER)
+    return path
 
 
 def lower_level(folder: Path, level: int) -> None:

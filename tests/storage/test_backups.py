@@ -21,17 +21,17 @@ MIB = 1 << 20
 RESERVE_MB, POSTS = 64, 140  # the posts take 8 MiB
 WAY_OUT = "another disk.*backup_room"
 
-# It stops between the copy and its check.
+# It stops between the copy and its checksum.
 _PAUSED_BACKUP = """
 import sys
 from pathlib import Path
-from tinysns.storage import backups
-check = backups.check
-def check_later(path):
+from tinysns.storage import backup_file, backups
+seal = backup_file.seal
+def seal_later(path):
     print("copied", flush=True)
     sys.stdin.read()
-    return check(path)
-backups.check = check_later
+    seal(path)
+backup_file.seal = seal_later
 backups.make(Path(sys.argv[1]), Path(sys.argv[2]), 0, 0.0)
 """
 

@@ -3,17 +3,19 @@
 If you add a statement to the storage package, make `_use_everything` run it. The first test fails until you do.
 """
 
+import shutil
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
-from tests.storage.logs import CLUSTER, Log, item_entry, stage
+from tests.storage.logs import CLUSTER, Log, item_entry, lose_first_page, stage
 from tests.storage.plans import Statement, growing_steps, not_run, recording, statements_of_triggers
 from tinysns.domain.writes import Deletion, Register
-from tinysns.storage import backups, pages
+from tinysns.storage import backup_file, backups, pages
 from tinysns.storage.database import remove_write_ahead_log
 from tinysns.storage.entries import Item
 from tinysns.storage.lookups import Lookups
@@ -23,9 +25,11 @@ READS_ALL = {  # function: why it may
     "schema.write_empty": "the tables are empty",
     "schema.complete_schema": "it converts the state of an earlier release, once",
     "database._index_post_keys": "it converts the state of an earlier release, once",
-    "schema.check_whole": "it checks a received snapshot, or a state after a failed read",
+    "integrity.check_integrity": "it checks a received snapshot, or a state after a failed read",
     "backups.make": "a backup copies everything",
     "backups.check": "it checks and counts a whole backup",
+    "backups.prepare": "it moves the sessions of a backup, whose number is limited",
+    "backups.salvage": "it copies what is readable",
     "retention.plan_expiry": "it counts the posts once, when the operator lowers the limit",
     "lookups.digest": "it compares the whole states of members",
     "lookups.users": "List returns all users; users_page is the call for large sites",
@@ -45,6 +49,8 @@ def _use_everything(folder: Path) -> None:
     with closing(sqlite3.connect(path)) as database:  # as in an earlier release
         database.executescript("DROP TRIGGER count_users; ALTER TABLE sessions DROP owner; PRAGMA user_version = 2")
         database.execute("DROP INDEX post_keys")
+    with mock.patch("shutil.disk_usage", return_value=mock.Mock(free=0)):  # it counts whether the index fits
+        StateMachine.open(folder / "state", CLUSTER).close()
     with closing(StateMachine.open(folder / "state", CLUSTER)) as machine, closing(Lookups(machine)) as lookups:
         position = _write(machine)
         _read(lookups, position)
@@ -99,6 +105,9 @@ def _maintain(machine: StateMachine, folder: Path) -> None:
     machine.reusable_bytes()
     stage(machine, folder / "snapshot.db", machine.copy_to(folder / "snapshot.db"))
     backups.make(folder / "state", folder / "backup.db", 0, 0)
+    backup_file.read_index(folder / "backup.db")
+    lose_first_page(Path(shutil.copy(folder / "backup.db", folder / "corrupt.db")), "posts")
+    backups.salvage(folder / "corrupt.db", folder / "salvaged.db")
     backups.prepare(folder, folder / "backup.db", "new", 0)
 
 

@@ -4,6 +4,7 @@ import json
 import shutil
 import sqlite3
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -12,6 +13,7 @@ import pytest
 from tests.storage import releases
 from tests.storage.logs import digest
 from tinysns.runtime import failed_starts
+from tinysns.storage import backups
 from tinysns.storage.layout import database_in_force
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.schema import lacks_post_keys
@@ -27,15 +29,30 @@ def test_a_state_of_an_earlier_release_opens_twice(release: str, host: str, tmp_
     if index := releases.details(release).copying.get(host):
         note = database_in_force(data / "state").with_name("sns.db-copying")
         assert int.from_bytes(note.read_bytes()[:8]) == index
+    backups.make(data / "state", tmp_path / "backup.db", 0, 0)
     found = []
     for _ in range(2):
         machine = StateMachine.open(data / "state", cluster_id)
+        machine.check()
         found.append(digest(machine))
         machine.close()
     assert found[0] == found[1]
     assert found[0][0] > 0
     if unapplied := releases.details(release).unapplied.get(host):
         assert found[0][0] == unapplied[0], "a cluster with this data must apply the rest of the log"
+
+
+@pytest.mark.parametrize("release", releases.RELEASES)
+def test_a_backup_of_an_earlier_release_restores_whole_and_can_be_salvaged(release: str, tmp_path: Path) -> None:
+    releases.unpack(release, tmp_path)
+    with closing(sqlite3.connect(database_in_force(tmp_path / "h1/data/state"))) as database:
+        database.execute("VACUUM INTO ?", (str(backup := tmp_path / "backup.db"),))  # as these releases make one
+    salvaged, incomplete_tables = backups.salvage(backup, tmp_path / "salvaged.db")
+    assert (salvaged.posts > 0, incomplete_tables) == (True, [])
+    assert backups.prepare(tmp_path, backup, "new", 0) == replace(salvaged, has_checksum=False)
+    backups.begin(tmp_path, tmp_path / "state")
+    with closing(StateMachine.open(tmp_path / "state", "new")) as machine:
+        machine.check()
 
 
 @pytest.mark.parametrize("release", [one for one in releases.RELEASES if releases.details(one).post_keys])
@@ -57,10 +74,11 @@ def test_a_state_gets_its_index_of_posts_only_if_the_disk_has_room(
     releases.unpack("0.6.0", tmp_path)
     data, timeline = tmp_path / "h1/data", releases.users("0.6.0")["u1"].timeline
     cluster_id = json.loads((data / "cluster.json").read_text())["cluster_id"]
-    for free_bytes, has_room in ((1 << 20, False), (1 << 30, True)):
+    for free_bytes, reserve_bytes, has_room in ((1 << 20, 0, False), (1 << 30, 1 << 30, False), (1 << 30, 0, True)):
         caplog.clear()
         monkeypatch.setattr(shutil, "disk_usage", Mock(return_value=Mock(free=free_bytes)))
-        with closing(StateMachine.open(data / "state", cluster_id)) as machine, closing(Lookups(machine)) as lookups:
+        machine = StateMachine.open(data / "state", cluster_id, reserve_bytes)
+        with closing(machine), closing(Lookups(machine)) as lookups:
             assert lookups.newest("u1", 1).posts[0].position == timeline[-1].position
             with lookups.view() as view:
                 assert lacks_post_keys(view.database) != has_room

@@ -1,5 +1,5 @@
 # Runs `master_copy_command` with a new path as its last word, and saves that file as `master_copy_dest`.
-# The file needs `master_copy_mb` (require_room.yml).
+# The file needs `master_copy_mb` (require_room.yml). If `master_copy_is_corrupt`, nothing is saved or fails.
 - name: Check root access
   tinysns.cluster.check_root: {}
   become: true
@@ -14,11 +14,12 @@
       become: true
       register: master_copied
       changed_when: true
+      failed_when: master_copied is failed and not master_copy_is_corrupt
 
     - name: Require room on this machine, if it also has a master
       ansible.builtin.import_tasks: require_room.yml
       delegate_to: localhost
-      when: (tinysns_config ~ '/master.toml') is exists
+      when: not master_copy_is_corrupt and (tinysns_config ~ '/master.toml') is exists
       vars:
         ansible_become: false
         ansible_connection: local
@@ -33,6 +34,7 @@
         dest: "{{ master_copy_dest }}"
       become: false
       register: master_downloaded
+      when: not master_copy_is_corrupt
   always:
     - name: Remove the copy from the host
       ansible.builtin.file:

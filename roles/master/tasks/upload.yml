@@ -35,7 +35,19 @@
     - name: Check the backup and assign it to the new cluster
       ansible.builtin.command: "{{ master_copy_command }} {{ master_copy_dest | quote }}"
       become: true
-      changed_when: true
+      register: master_prepared
+      changed_when: master_prepared.rc | default(1) == 0
+      failed_when: false
+
+    - name: Require a backup that the host accepts
+      ansible.builtin.assert:
+        that: master_prepared is skipped or master_prepared is changed
+        fail_msg: >-
+          Nothing was replaced, because {{ inventory_hostname }} cannot restore the backup:
+          {{ master_prepared.stderr | default(master_prepared.msg | default('')) | regex_replace('^Error: ', '')
+             | replace('--salvage ' ~ master_copy_dest | quote, '--salvage ' ~ master_copy_src | quote)
+             | replace(master_copy_dest, master_copy_src) }}
+        quiet: true
   always:
     - name: Remove what is left of the upload
       ansible.builtin.file:

@@ -203,16 +203,31 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
 
 @main.command()
 @click.option("--at-least", default=0, metavar="INDEX", help="Wait until this host has applied this log index.")
+@click.option("--verify", is_flag=True, help="Check the checksum and the integrity of the backup FILE instead.")
+@click.option(
+    "--salvage",
+    type=click.Path(path_type=Path),
+    metavar="SOURCE",
+    help="Make FILE from the readable rows of this corrupt or edited backup instead.",
+)
 @click.argument("file", type=click.Path(path_type=Path))
-def backup(at_least: int, file: Path) -> None:
+def backup(at_least: int, verify: bool, salvage: Path | None, file: Path) -> None:
     """Copy this host's database to FILE, and print a summary.
 
     Run it as root on a host of the service, which keeps running. playbooks/backup.yml runs it on a standby and fetches
-    the file for you.
+    the file for you. --verify and --salvage work on any machine, and do not change the backup that they read.
     """
-    from tinysns.cli import host_backup
+    if sum(map(bool, (at_least, verify, salvage))) > 1:
+        raise click.UsageError("use only one of --at-least, --verify and --salvage")
+    if verify or salvage:
+        from tinysns.cli import stored_backup
 
-    click.echo(json_.dumps(host_backup.back_up(client_config.CONFIG.parent, file, at_least)))
+        summary = stored_backup.salvage(salvage, file) if salvage else stored_backup.verify(file)
+    else:
+        from tinysns.cli import host_backup
+
+        summary = host_backup.back_up(client_config.CONFIG.parent, file, at_least)
+    click.echo(json_.dumps(summary))
 
 
 @main.command()

@@ -12,18 +12,18 @@ from pathlib import Path
 from tinysns.domain.advice import DISK_FIRST
 from tinysns.storage.schema import StateError
 
-_REBUILD = "rebuild this member from the others"
+REBUILD = "rebuild this member from the others"
 
 
 class Unreadable(StateError):
-    """A file is damaged, or its disk fails."""
+    """A file is damaged, or its disk fails. playbooks/backup.yml recognizes this sentence, also of earlier releases."""
 
-    def __init__(self, path: Path, found: str, remedy: str = _REBUILD) -> None:
+    def __init__(self, path: Path, found: str, remedy: str = REBUILD) -> None:
         problem = f"{path} is damaged or its disk cannot read it ({' '.join(found.split())})"
         super().__init__(problem, f"{DISK_FIRST} {remedy}")
 
 
-def damage_of(error: sqlite3.Error, path: Path, remedy: str = _REBUILD) -> Unreadable | None:
+def damage_of(error: sqlite3.Error, path: Path, remedy: str = REBUILD) -> Unreadable | None:
     """Return an error for people if this error of SQLite shows damage or a failed read."""
     if str(error).startswith("Could not decode to UTF-8"):  # it comes from Python, has no code, and quotes the text
         return Unreadable(path, "a text is not UTF-8", remedy)
@@ -34,7 +34,7 @@ def damage_of(error: sqlite3.Error, path: Path, remedy: str = _REBUILD) -> Unrea
 
 
 @contextlib.contextmanager
-def translate_damage(path: Path, remedy: str = _REBUILD) -> Iterator[None]:
+def translate_damage(path: Path, remedy: str = REBUILD) -> Iterator[None]:
     """Raise Unreadable instead of SQLite's errors for damage or a failed read."""
     try:
         yield

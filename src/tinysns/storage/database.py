@@ -41,7 +41,7 @@ log = logging.getLogger(__name__)
 _TRUNCATE_WAIT_SECONDS = 0.02
 # How long a write waits for the lock of another process before it raises StateLocked.
 _LOCKED_WAIT_MS = 20
-_SPARE_BYTES = 128 * 1024 * 1024  # stay free while an index is added: for the log, which can grow meanwhile
+_SPARE_BYTES = 64 * 1024 * 1024  # stay free beside the reserve while an index is added: the log can grow meanwhile
 
 # Each transaction lets the sweeper look at _SWEPT_ROWS rows, and at _SWEPT_ROWS_PER_POST more for each post that it
 # writes. The table holds up to twice the limit, so a round ends long before the next mark.
@@ -65,7 +65,7 @@ _INSERT_MANY = "INSERT OR FAIL INTO posts VALUES " + ", ".join(["(?, ?, ?, ?)"] 
 class Database:
     """The connections to one database file. Each serves one thread at a time. Implements facts.Stored."""
 
-    def __init__(self, path: Path, cluster_id: str) -> None:
+    def __init__(self, path: Path, cluster_id: str, reserve_bytes: int) -> None:
         self.path = path
         self.write_ahead_log = log_of(path)
         self.writer = connect(path, read_only=False)
@@ -74,7 +74,7 @@ class Database:
                 check_belongs(self.writer, cluster_id)
                 self.writer.execute("PRAGMA wal_autocheckpoint = 0")  # such a checkpoint hides its errors
                 complete_schema(self.writer)
-                _index_post_keys(self.writer, path)
+                _index_post_keys(self.writer, path, reserve_bytes)
                 self.writer.execute("PRAGMA journal_mode = WAL")
             self.writer.execute("PRAGMA synchronous = NORMAL")
             self.writer.execute("PRAGMA secure_delete = OFF")  # some builds overwrite deleted data, which takes time
@@ -186,13 +186,14 @@ class Database:
         return int(self.checkpointer.execute(query).fetchall()[0][0])
 
 
-def _index_post_keys(database: sqlite3.Connection, path: Path) -> None:
+def _index_post_keys(database: sqlite3.Connection, path: Path, reserve_bytes: int) -> None:
     """Add the index to a state of an earlier release. A nearly full disk must not keep the master from starting."""
     if not lacks_post_keys(database):
         return
     log_bytes = log_of(path).stat().st_size if has_log(path) else 0  # the checkpoint below also copies this log
-    needed_bytes = room_for_post_keys(database) + log_bytes + _SPARE_BYTES
-    if needed_bytes > shutil.disk_usage(path).free:
+    free_bytes, kept_bytes = shutil.disk_usage(path).free, log_bytes + reserve_bytes + _SPARE_BYTES
+    needed_bytes = room_for_post_keys(database, free_bytes - kept_bytes) + kept_bytes
+    if needed_bytes > free_bytes:
         advice = f"free {needed_bytes >> 20} MiB on its disk, and restart this master"
         log.warning("%s has no room for an index of the posts, so pages cost more; %s", path, advice)
         return

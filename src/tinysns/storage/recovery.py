@@ -30,7 +30,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from tinysns.storage.damage import Unreadable, damage_of, translate_damage
-from tinysns.storage.schema import connect, read_applied_index
+from tinysns.storage.schema import connect, connect_unchanging, read_applied_index
 
 _HEADER_BYTES, _FRAME_HEADER_BYTES = 32, 24
 _SALT, _CHECKSUM = slice(16, 24), slice(24, 32)  # in the header
@@ -92,7 +92,7 @@ def _find_damage(database: Path, reader: sqlite3.Connection) -> str:
 
 def _index_without_log(database: Path) -> int:
     """Return the applied index in the file itself, or 0 if an unfinished checkpoint has left it unreadable."""
-    with contextlib.closing(sqlite3.connect(f"{database.absolute().as_uri()}?immutable=1", uri=True)) as alone:
+    with contextlib.closing(connect_unchanging(database)) as alone:
         try:
             # A power cut can tear the page. The text before the index shows that the row is where the page says.
             row = alone.execute("SELECT applied_index FROM meta WHERE typeof(cluster_id) = 'text'").fetchone()

@@ -1,7 +1,6 @@
 """The tables of the state, and how to open its file. The sqlite3 shell can read them for debugging."""
 
 import sqlite3
-from collections import deque
 from pathlib import Path
 
 from tinysns.domain import levels
@@ -17,7 +16,7 @@ Posts carry it like any other limit. So one that lands after the first expiry ma
 
 SCHEMA_VERSION = 3
 _FIRST_VERSION = 1  # the oldest version that `complete_schema` can upgrade
-_APPLICATION_ID = 0x534E5321  # "SNS!"; identifies our files, also for `file sns.db`
+APPLICATION_ID = 0x534E5321  # "SNS!"; identifies our files, also for `file sns.db`
 
 _FORGOTTEN_INDEX = "forgotten_index INTEGER NOT NULL DEFAULT 0"
 _RETENTION = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("gone_position", "mark_position", "marked_posts"))
@@ -117,7 +116,7 @@ CREATE TABLE sessions(
 -- Release 0.3.0 writes none, so members can differ here.
 {_DELETIONS};
 
-PRAGMA application_id = {_APPLICATION_ID};
+PRAGMA application_id = {APPLICATION_ID};
 PRAGMA user_version = {levels.NEWEST};
 """
 
@@ -165,12 +164,11 @@ def write_empty(path: Path, cluster_id: str) -> None:
         database.close()
 
 
-def check_whole(database: sqlite3.Connection) -> str:
-    """Read the whole file, and return the verdict of SQLite. Raise sqlite3.Error if a text is damaged."""
-    (verdict,) = database.execute("PRAGMA quick_check(1)").fetchone()
-    for table in ("users", "follows", "posts") if verdict == "ok" else ():  # SQLite does not check texts
-        deque(database.execute(f"SELECT * FROM {table}"), maxlen=0)
-    return str(verdict)
+def connect_empty() -> sqlite3.Connection:
+    """Open a database in memory that has this release's schema and no rows."""
+    database = sqlite3.connect(":memory:")
+    database.executescript(_TABLES)
+    return database
 
 
 def connect(path: Path, *, read_only: bool, busy_seconds: float = 5.0) -> sqlite3.Connection:
@@ -186,6 +184,11 @@ def connect(path: Path, *, read_only: bool, busy_seconds: float = 5.0) -> sqlite
     )
 
 
+def connect_unchanging(path: Path) -> sqlite3.Connection:
+    """Open a file that no process writes, without its write-ahead log. This needs no locks, and creates no files."""
+    return sqlite3.connect(f"{path.absolute().as_uri()}?immutable=1", uri=True, isolation_level=None)
+
+
 def check_belongs(database: sqlite3.Connection, cluster_id: str) -> None:
     """Raise UnknownSchema or ForeignState, unless this is a state of the given cluster."""
     found = read_cluster_id(database)
@@ -199,7 +202,7 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
     """Return the id of the cluster that the state belongs to. Raise UnknownSchema."""
     application = _number(database, "PRAGMA application_id")
     version = _number(database, "PRAGMA user_version")
-    if application != _APPLICATION_ID:
+    if application != APPLICATION_ID:
         raise UnknownSchema(
             "the file is not a state of Tiny SNS", "restore the state or rebuild this member from the others"
         )
@@ -208,7 +211,7 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
             f"the state has schema version {version}, but this release supports at most {levels.NEWEST}",
             "run the release that wrote it",
         )
-    (found,) = database.execute("SELECT cluster_id FROM meta").fetchone()
+    (found,) = database.execute("SELECT max(cluster_id) FROM meta").fetchone()  # corruption can remove the row
     return str(found)
 
 
@@ -235,8 +238,11 @@ def lacks_post_keys(database: sqlite3.Connection) -> bool:
     return not _number(database, "SELECT count(*) FROM sqlite_master WHERE name = 'post_keys'")
 
 
-def room_for_post_keys(database: sqlite3.Connection) -> int:
-    """Return the free bytes that `add_post_keys` needs. This reads all posts."""
+def room_for_post_keys(database: sqlite3.Connection, free_bytes: int) -> int:
+    """Return the bytes that `add_post_keys` needs at most. Read all posts only if `free_bytes` may be too few."""
+    file_bytes = _number(database, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
+    if _INDEX_COPIES * file_bytes <= free_bytes:  # the index is smaller than its table
+        return _INDEX_COPIES * file_bytes
     return _INDEX_COPIES * _number(database, _POST_KEYS_BYTES)
 
 

@@ -14,6 +14,7 @@ from tinysns.domain.writes import MAX_SESSIONS, SESSION_LIFETIME_ENTRIES, SESSIO
 _OUTCOME_BITS = 4
 _OUTCOME_MASK = (1 << _OUTCOME_BITS) - 1
 _ANSWER = struct.Struct("<Q")
+_OUTCOME_BYTES = frozenset(byte for byte in range(256) if byte & _OUTCOME_MASK in set(Outcome))
 
 
 @dataclass(slots=True)
@@ -121,3 +122,9 @@ class Sessions:
 def is_expired(used_index: int, entry_index: int) -> bool:
     """Return whether a session that was last used by entry `used_index` has expired at entry `entry_index`."""
     return used_index + SESSION_LIFETIME_ENTRIES < entry_index
+
+
+def are_answers(answers: bytes | None) -> bool:
+    """Return whether `recall` can unpack this value of `SessionRecord.answers`."""
+    answers = answers or b""  # SQLite passes an empty blob as NULL
+    return len(answers) % _ANSWER.size == 0 and _OUTCOME_BYTES.issuperset(answers[:: _ANSWER.size])

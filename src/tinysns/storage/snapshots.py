@@ -10,10 +10,11 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
-from tinysns.storage.damage import Unreadable, translate_damage
+from tinysns.storage.damage import translate_damage
 from tinysns.storage.disk import sync_file, sync_folder
+from tinysns.storage.integrity import check_integrity, translate_corruption
 from tinysns.storage.layout import DATABASE, INCOMING
-from tinysns.storage.schema import StateError, check_belongs, check_whole, connect, read_applied_index
+from tinysns.storage.schema import StateError, check_belongs, connect, read_applied_index
 from tinysns.storage.views import Source, Views
 
 _OTHER_SNAPSHOT = "wait for the next snapshot"
@@ -93,12 +94,14 @@ class Staging:
         shutil.rmtree(self._folder, ignore_errors=True)
 
     def _check_and_mark(self, applied_index: int) -> None:
-        with translate_damage(self._path, _OTHER_SNAPSHOT), closing(connect(self._path, read_only=False)) as database:
+        with (
+            translate_corruption(self._path, _OTHER_SNAPSHOT),
+            closing(connect(self._path, read_only=False)) as database,
+        ):
             # Without a write-ahead log beside it, the file can be renamed before it is opened for use.
             database.execute("PRAGMA journal_mode = DELETE")
             check_belongs(database, self._cluster_id)
-            if (verdict := check_whole(database)) != "ok":
-                raise Unreadable(self._path, verdict, _OTHER_SNAPSHOT)
+            check_integrity(database, self._path, _OTHER_SNAPSHOT)
             found = read_applied_index(database)
             if found != applied_index:
                 raise BadCopy(f"it is at log index {found}, not {applied_index}")

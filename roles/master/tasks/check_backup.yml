@@ -1,0 +1,16 @@
+# Verifies the format and the checksum of `master_backup_file` on this machine, and registers `master_backup_checked`.
+# On success, its stdout is the first log index of a restore, if the old hosts have reached `master_backup_indexes`.
+- name: Verify the checksum of the backup
+  ansible.builtin.command:
+    argv: >-
+      {{ [ansible_playbook_python, role_path ~ '/../../scripts/check_backup', master_backup_file]
+         + master_backup_indexes | default([]) | map('string') | list }}
+  delegate_to: localhost
+  vars:
+    ansible_become: false
+    ansible_connection: local
+  run_once: true
+  register: master_backup_checked
+  changed_when: false
+  failed_when: false
+  check_mode: false

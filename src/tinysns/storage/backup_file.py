@@ -1,0 +1,137 @@
+"""The format of a backup file: an SQLite database, followed by a checksum.
+
+    pages of the database | "tinysns-sha256:" | their SHA-256
+
+SQLite ignores what follows its last page, and so do releases up to 0.7.0, whose backups have no checksum. A checksum in
+a table would instead survive a restore by such a release, and be wrong in all later backups.
+
+The control machine runs this module through scripts/check_backup, so it and its imports must work with Python 3.9.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shlex
+import sqlite3
+import struct
+from contextlib import closing
+from pathlib import Path
+from typing import BinaryIO
+
+from tinysns.domain import levels
+from tinysns.storage.schema import APPLICATION_ID, StateError, connect_unchanging
+
+_MARK = b"tinysns-sha256:"
+_TRAILER_BYTES = len(_MARK) + hashlib.sha256().digest_size
+_CHUNK_BYTES = 1 << 20
+_SQLITE = b"SQLite format 3\0"
+# https://www.sqlite.org/fileformat2.html#the_database_header: the page size, the format, the change counter, the number
+# of pages, the schema version, the application id, and the change counter at which that number of pages was written
+_HEADER = struct.Struct(">16xHB5xII28xI4xI20xI4x")
+_NEWEST_FORMAT = 2
+_COMPRESSED = {
+    b"\x1f\x8b": ("gzip", "gunzip --keep"),
+    b"\xfd7zXZ\0": ("xz", "unxz --keep"),
+    b"BZh": ("bzip2", "bunzip2 --keep"),
+    b"\x28\xb5\x2f\xfd": ("zstd", "unzstd"),
+    b"PK\3\4": ("zip", "unzip"),
+}
+_TAR, _TAR_OFFSET = b"ustar", 257
+_COPY_AGAIN = "copy it again, or use another backup"
+
+
+def seal(path: Path) -> None:
+    """Append the checksum to a database that nothing has open. The caller must sync the file."""
+    with path.open("r+b") as file:
+        file.write(_MARK + _sha256(file, path.stat().st_size))
+
+
+def unseal(path: Path) -> None:
+    """Remove the checksum of a verified backup, if it has one."""
+    with path.open("r+b") as file:
+        database_bytes = file.seek(-_TRAILER_BYTES, os.SEEK_END)
+        if file.read(len(_MARK)) == _MARK:
+            file.truncate(database_bytes)
+
+
+def verify(path: Path) -> bool:
+    """Verify the format and the checksum, without changing the file. integrity.py checks the database inside.
+
+    Return whether the file has a checksum. Raise StateError with a sentence about `path`.
+    """
+    try:
+        with path.open("rb") as file:
+            return _verify_bytes(path, file)
+    except OSError as e:
+        raise StateError(f"{path} cannot be read ({e.strerror})", "check its path, permissions and disk") from e
+
+
+def read_index(path: Path) -> int:
+    """Return the log index of a verified backup. Raise StateError."""
+    try:
+        with closing(connect_unchanging(path)) as database:
+            ((applied_index,),) = database.execute("SELECT applied_index FROM meta WHERE applied_index >= 0")
+            return int(applied_index)
+    except (sqlite3.Error, ValueError) as e:
+        raise StateError(f"{path} is corrupt: its log index cannot be read", other_backup(path)) from e
+
+
+def other_backup(path: Path) -> str:
+    """Return the advice for a corrupt backup."""
+    return f"use another backup, or {salvage_advice(path)}"
+
+
+def salvage_advice(path: Path) -> str:
+    return f"save what is readable with `sns backup --salvage {shlex.quote(str(path))} salvaged.db`"
+
+
+def _verify_bytes(path: Path, file: BinaryIO) -> bool:
+    size_bytes = path.stat().st_size
+    start = file.read(_TAR_OFFSET + len(_TAR))
+    _require_unpacked(path, start)
+    is_sqlite = _SQLITE.startswith(start[: len(_SQLITE)])
+    if is_sqlite and len(start) < _HEADER.size:
+        raise StateError(f"{path} is truncated: it has only {size_bytes} bytes", _COPY_AGAIN)
+    header = start.ljust(_HEADER.size)
+    page_bytes, file_format, change, pages, version, application, counted_at = _HEADER.unpack_from(header)
+    declared_bytes = pages * (65536 if page_bytes == 1 else page_bytes) if change == counted_at else size_bytes
+    # Corruption can destroy the mark or the header, but hardly both.
+    file.seek(max(0, size_bytes - _TRAILER_BYTES))
+    trailer = file.read()
+    if has_checksum := trailer.startswith(_MARK) or (is_sqlite and size_bytes == declared_bytes + _TRAILER_BYTES):
+        declared_bytes = size_bytes - _TRAILER_BYTES
+        file.seek(0)
+        if trailer != _MARK + _sha256(file, declared_bytes):
+            raise StateError(f"{path} has a wrong checksum, so it is corrupt or was edited", other_backup(path))
+    if not is_sqlite or application != APPLICATION_ID:
+        kind = "it is the SQLite database of another program" if is_sqlite else "it is no SQLite database"
+        raise StateError(f"{path} is not a backup of Tiny SNS: {kind}", "use a file that playbooks/backup.yml has made")
+    if size_bytes < declared_bytes:
+        problem = f"{path} is truncated: it has {size_bytes:,} of {declared_bytes:,} bytes"
+        raise StateError(problem, f"copy it again, {other_backup(path)}")
+    if file_format > _NEWEST_FORMAT:  # SQLite would read the file, but refuse to change it
+        raise StateError(f"{path} has a corrupt header", other_backup(path))
+    if version > levels.NEWEST:
+        problem = f"{path} has schema version {version}, but this release supports at most {levels.NEWEST}"
+        raise StateError(problem, "use the release that made it")
+    return has_checksum
+
+
+def _require_unpacked(path: Path, start: bytes) -> None:
+    if not start:
+        raise StateError(f"{path} is empty", _COPY_AGAIN)
+    packed = [(f"is compressed with {kind}", how) for m, (kind, how) in _COMPRESSED.items() if start.startswith(m)]
+    if start[_TAR_OFFSET:] == _TAR and not start.startswith(_SQLITE):
+        packed.append(("is a tar archive", "tar -xf"))
+    for problem, command in packed:
+        raise StateError(
+            f"{path} {problem}", f"unpack it with `{command} {shlex.quote(str(path))}`, and use the result"
+        )
+
+
+def _sha256(file: BinaryIO, size_bytes: int) -> bytes:
+    digest = hashlib.sha256()
+    for offset in range(0, size_bytes, _CHUNK_BYTES):
+        digest.update(file.read(min(_CHUNK_BYTES, size_bytes - offset)))
+    return digest.digest()

@@ -1,0 +1,127 @@
+"""The integrity check of a database, for backups, restores, received snapshots and the start after a failed read.
+
+It finds what would later crash a master:
+
+    the schema    a table, column, index or trigger that the queries cannot use
+    the b-trees   `PRAGMA integrity_check`, which also compares each index with its table
+    the values    a wrong type, a position beyond the log, or text that is not UTF-8; SQLite checks none of these
+
+A flipped bit that leaves a valid value passes. Only the checksum of a backup finds that (backup_file.py).
+The data of earlier releases lacks some tables, columns and indexes, and that of later ones can have more.
+"""
+
+import sqlite3
+from collections import deque
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+
+from tinysns.domain import levels
+from tinysns.domain.positions import end_of, entry_of
+from tinysns.storage.damage import REBUILD, Unreadable, translate_damage
+from tinysns.storage.schema import FOREVER, connect_empty, read_applied_index
+from tinysns.storage.sessions import are_answers
+
+Columns = dict[str, tuple[str, int]]
+"""The type of each column and its place in the primary key, by name and in the order of the table."""
+
+# What the first schema already had. `complete_schema` adds the rest.
+_FIRST_COLUMNS = {"meta": 4, "users": 2, "follows": 4, "posts": 4, "sessions": 4}
+_FIRST_INDEX = "followers"
+_POSITIONS = ("position", "since", "gone_position", "mark_position", "swept_position")
+_INDEXES = ("applied_index", "installed_index", "forgotten_index", "used_index", "entry")
+_CODES_OF_WRONG_CONTENT = (sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CONSTRAINT, sqlite3.SQLITE_MISMATCH)
+
+
+def check_integrity(database: sqlite3.Connection, path: Path, remedy: str = REBUILD) -> None:
+    """Read the whole database. Raise Unreadable, which names `path`, or sqlite3.Error if the file is locked."""
+    with translate_corruption(path, remedy), database:
+        database.execute("BEGIN")  # a master may be writing
+        if flaw := _flaw_of_schema(database) or _flaw_of_trees(database) or _flaw_of_values(database):
+            raise Unreadable(path, flaw, remedy)
+
+
+@contextmanager
+def translate_corruption(path: Path, remedy: str) -> Iterator[None]:
+    """As `translate_damage`, but for a file whose schema can be corrupt: there, a failed statement is no bug."""
+    try:
+        with translate_damage(path, remedy):
+            yield
+    except UnicodeDecodeError as e:  # the message of SQLite quotes the schema
+        raise Unreadable(path, "its schema is not UTF-8", remedy) from e
+    except sqlite3.DatabaseError as e:
+        if getattr(e, "sqlite_errorcode", 0) & 0xFF not in _CODES_OF_WRONG_CONTENT:
+            raise
+        raise Unreadable(path, str(e), remedy) from e
+
+
+def columns_of(database: sqlite3.Connection, table: str) -> Columns:
+    rows = database.execute("SELECT name, type, pk FROM pragma_table_info(?)", (table,))
+    return {name: (kind, key_place) for name, kind, key_place in rows}
+
+
+def validity(database: sqlite3.Connection, columns: Columns, last_index: int) -> str:
+    """Return the SQL condition for a valid row of this database, whose log ends at `last_index`, apart from UTF-8."""
+    database.create_function("are_answers", 1, are_answers, deterministic=True)
+    ranges = {
+        **dict.fromkeys(_POSITIONS, f"{{0}} BETWEEN 0 AND {end_of(last_index)}"),
+        **dict.fromkeys(_INDEXES, f"{{0}} BETWEEN 0 AND {last_index}"),
+        "until": f"(until = {FOREVER} OR until BETWEEN 0 AND {end_of(last_index)})",
+        "level": f"level BETWEEN {levels.OLDEST} AND {levels.NEWEST}",
+        "session": "1",
+        "answers": "are_answers(CAST(answers AS BLOB))",
+    }
+    conditions = []
+    for name, (kind, _) in columns.items():
+        conditions.append(f"typeof({name}) = '{kind.lower()}'")
+        if kind == "INTEGER" or name in ranges:
+            conditions.append(ranges.get(name, "{0} >= 0").format(name))
+    return " AND ".join(conditions)
+
+
+def expected_tables() -> dict[str, Columns]:
+    """Return the tables of this release, with meta first."""
+    with closing(connect_empty()) as empty:
+        tables = empty.execute("SELECT name FROM sqlite_master WHERE type = 'table' ORDER BY rowid").fetchall()
+        return {table: columns_of(empty, table) for (table,) in tables}
+
+
+def _flaw_of_schema(database: sqlite3.Connection) -> str:
+    query = "SELECT name, sql, type FROM sqlite_master WHERE sql NOT NULL"
+    found_words = {str(name).lower(): [name, *str(sql).split()] for name, sql, _ in database.execute(query)}
+    with closing(connect_empty()) as empty:
+        for name, sql, kind in empty.execute(query):
+            is_expected = kind != "table" and (name in found_words or name == _FIRST_INDEX)
+            if is_expected and found_words.get(name) != [name, *sql.split()]:
+                return f"the definition of {name} is wrong"
+    for table, expected in expected_tables().items():
+        found, wanted = [*columns_of(database, table).items()], [*expected.items()]
+        required = _FIRST_COLUMNS.get(table, len(wanted) if found else 0)
+        has_wrong_case = any(name not in expected and name.lower() in expected for name, _ in found)
+        if table == "meta":  # releases have added further columns in different orders, and statements name them
+            found = found[:required]
+        if has_wrong_case or len(found) < required or found != wanted[: len(found)]:
+            return f"the table {table} has wrong columns"
+    return ""
+
+
+def _flaw_of_trees(database: sqlite3.Connection) -> str:
+    database.execute("PRAGMA cache_size = -32768")  # KiB, for the look-ups in the indexes
+    (verdict,) = database.execute("PRAGMA integrity_check(1)").fetchone()
+    return "" if verdict == "ok" else str(verdict)
+
+
+def _flaw_of_values(database: sqlite3.Connection) -> str:
+    if database.execute("SELECT count(*), min(typeof(applied_index)) FROM meta").fetchone() != (1, "integer"):
+        return "the table meta has no log index"
+    last_index = min(read_applied_index(database), entry_of(FOREVER) - 1)
+    for table, expected in expected_tables().items():
+        columns = {name: expected[name] for name in columns_of(database, table) if name in expected}
+        if not columns:
+            continue
+        condition = validity(database, columns, last_index)
+        if database.execute(f"SELECT 1 FROM {table} WHERE NOT ({condition}) LIMIT 1").fetchall():
+            return f"a row of the table {table} has an invalid value"
+        if texts := ", ".join(name for name, (kind, _) in columns.items() if kind == "TEXT"):
+            deque(database.execute(f"SELECT {texts} FROM {table}"), maxlen=0)  # Python decodes them
+    return ""

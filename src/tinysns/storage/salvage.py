@@ -1,0 +1,133 @@
+"""Copy the valid rows of a corrupt or edited database into a new one, as a last resort before a restore.
+
+A scan ends at the first corrupt page, so each table is then also read backwards, and posts and follows user by user.
+Rows between two corrupt pages of one user, or of another table, are lost. Invalid bytes in a post become U+FFFD.
+
+Rejected: `.recover` of the sqlite3 shell, which not every build has, and which keeps invalid values.
+"""
+
+import sqlite3
+from collections.abc import Iterator, Sequence
+from contextlib import closing, suppress
+from pathlib import Path
+
+from tinysns.domain.positions import MAX_EXACT_INDEX, entry_of
+from tinysns.storage.integrity import Columns, columns_of, expected_tables, validity
+from tinysns.storage.recovery import has_log
+from tinysns.storage.schema import (
+    FOREVER,
+    UNKNOWN_LIMIT,
+    StateError,
+    connect,
+    connect_unchanging,
+    write_empty,
+)
+
+_Row = tuple[object, ...]
+_READ_ERRORS = (sqlite3.Error, UnicodeDecodeError)
+_BY_USER = {"posts": "author", "follows": "user"}
+_WITH_POSITIONS = ("users", "follows", "posts")
+_LAST_POSITION = f"""
+SELECT max(coalesce((SELECT max(since) FROM users), 0), coalesce((SELECT max(position) FROM posts), 0),
+  coalesce((SELECT max(CASE until WHEN {FOREVER} THEN since ELSE max(since, until) END) FROM follows), 0))
+"""
+
+
+def copy_valid_rows(source: Path, target: Path) -> list[str]:
+    """Write the new database `target`, and return the tables that have lost or changed rows. Raise StateError."""
+    write_empty(target, "unknown")
+    with (
+        closing(connect(source, read_only=True) if has_log(source) else connect_unchanging(source)) as old,
+        closing(connect(target, read_only=False)) as new,
+    ):
+        reader, tables = _Reader(old), expected_tables()
+        if not any(reader.columns(table, tables[table]) for table in _WITH_POSITIONS):
+            raise StateError(f"{source} has no readable table of Tiny SNS", "use another backup")
+        new.execute("BEGIN")
+        for table in _WITH_POSITIONS:
+            _copy_table(reader, new, table, tables.pop(table), MAX_EXACT_INDEX)
+        last_index = _copy_meta(reader, new, tables.pop("meta"))
+        for table, columns in tables.items():
+            _copy_table(reader, new, table, columns, last_index)
+        new.execute("COMMIT")
+    return sorted(reader.incomplete_tables)
+
+
+class _Reader:
+    """Reads what it can, and notes the tables in which it could not read everything."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self.incomplete_tables = set[str]()
+        self._database = database
+        self._has_replaced = False
+        database.text_factory = self._decode
+        with suppress(*_READ_ERRORS):
+            database.execute("PRAGMA writable_schema = ON")  # tolerates a truncated file, and a corrupt definition
+
+    def columns(self, table: str, expected: Columns) -> Columns:
+        """Return the expected columns that the table has. Those of earlier releases have fewer."""
+        try:
+            return {name: expected[name] for name in columns_of(self._database, table) if name in expected}
+        except _READ_ERRORS:
+            self.incomplete_tables.add(table)
+            return {}
+
+    def rows(self, table: str, columns: Columns, last_index: int, of_user: str = "") -> Iterator[_Row]:
+        """Yield the valid rows, some of them twice."""
+        keys = sorted((name for name, (_, place) in columns.items() if place), key=lambda name: columns[name][1])
+        where, parameters = (f"WHERE {_BY_USER[table]} = ?", [of_user]) if of_user else ("", [])
+        select = f"SELECT {validity(self._database, columns, last_index)}, {', '.join(columns)} FROM {table} {where}"
+        for direction in ("ASC", "DESC"):
+            order = ", ".join(f"{key} {direction}" for key in keys or [*columns])
+            try:
+                yield from self._valid(table, f"{select} ORDER BY {order}", parameters, [*columns])
+                return
+            except _READ_ERRORS:
+                self.incomplete_tables.add(table)
+
+    def _valid(self, table: str, query: str, parameters: Sequence[str], names: Sequence[str]) -> Iterator[_Row]:
+        self._has_replaced = False
+        for is_valid, *values in self._database.execute(query, parameters):
+            if self._has_replaced or not is_valid:
+                self.incomplete_tables.add(table)
+                others = (value for name, value in zip(names, values, strict=True) if name != "text")
+                is_valid = is_valid and not any(isinstance(value, str) and "\ufffd" in value for value in others)
+                self._has_replaced = False
+            if is_valid:
+                yield tuple(values)
+
+    def _decode(self, data: bytes) -> str:
+        try:
+            return data.decode()
+        except UnicodeDecodeError:
+            self._has_replaced = True
+            return data.decode(errors="replace")
+
+
+def _copy_table(reader: _Reader, new: sqlite3.Connection, table: str, expected: Columns, last_index: int) -> None:
+    if not (columns := reader.columns(table, expected)):
+        if table in _WITH_POSITIONS:
+            reader.incomplete_tables.add(table)
+        return
+    if columns.keys() < expected.keys() - {"owner"}:  # the first schema had no owners of sessions
+        reader.incomplete_tables.add(table)
+        return
+    insert = f"INSERT OR IGNORE INTO {table}({', '.join(columns)}) VALUES ({', '.join('?' * len(columns))})"
+    new.executemany(insert, reader.rows(table, columns, last_index))
+    if table in _BY_USER and table in reader.incomplete_tables:
+        for (user,) in new.execute("SELECT name FROM users"):
+            new.executemany(insert, reader.rows(table, columns, last_index, user))
+
+
+def _copy_meta(reader: _Reader, new: sqlite3.Connection, expected: Columns) -> int:
+    """Copy each valid value that a restore does not set. Return the log index, which covers all copied positions."""
+
+    def read(name: str, last_index: int) -> list[_Row]:
+        return [*reader.rows("meta", {name: expected[name]}, last_index)][:1]
+
+    stored = [index for (index,) in read("applied_index", MAX_EXACT_INDEX) if isinstance(index, int)]
+    last_index = max([entry_of(new.execute(_LAST_POSITION).fetchone()[0]), *stored])
+    new.execute("UPDATE meta SET applied_index = ?, limit_posts = ?", (last_index, UNKNOWN_LIMIT))
+    for name in reader.columns("meta", expected).keys() - {"id", "applied_index", "user_count", "level"}:
+        new.executemany(f"UPDATE meta SET {name} = ?", read(name, last_index))
+    return last_index

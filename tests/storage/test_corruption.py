@@ -1,0 +1,228 @@
+"""Corruption is found before it can crash a master, and a corrupt backup gives up what is still readable."""
+
+import bz2
+import gzip
+import io
+import json
+import lzma
+import random
+import shutil
+import sqlite3
+import tarfile
+from collections.abc import Callable, Iterator
+from contextlib import closing, suppress
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from tests.storage.logs import CLUSTER, Log, entry, stage
+from tinysns.cli.__main__ import main
+from tinysns.domain.writes import Command, Deletion, Login, Register
+from tinysns.storage import backup_file, backups
+from tinysns.storage.damage import Unreadable
+from tinysns.storage.lookups import Lookups
+from tinysns.storage.schema import StateError
+from tinysns.storage.state import StateMachine
+
+USERS, POSTS_EACH, PAGE_BYTES = ("ann", "bob", "cyd"), 60, 4096
+POSTS = len(USERS) * POSTS_EACH - 1
+
+
+@pytest.fixture(scope="module")
+def intact(tmp_path_factory: pytest.TempPathFactory) -> bytes:
+    """A backup with rows in every table."""
+    folder = tmp_path_factory.mktemp("intact")
+    with closing(StateMachine.create(folder / "state", CLUSTER)) as machine:
+        log = Log(machine)
+        log.login(*USERS, "dee")
+        log.follow("bob", "ann"), log.follow("bob", "cyd"), log.unfollow("bob", "cyd")
+        firsts = [log.post(user, *(f"post {n} of {user} " + "é" * 100 for n in range(POSTS_EACH))) for user in USERS]
+        log.do(Deletion("ann", firsts[0] + 1)), log.do(Register("dee", b"\1" * 32))
+    backups.make(folder / "state", folder / "backup.db", 0, 0)
+    return (folder / "backup.db").read_bytes()
+
+
+@pytest.fixture
+def backup(intact: bytes, tmp_path: Path) -> Path:
+    (path := tmp_path / "my backup.db").write_bytes(intact)
+    return path
+
+
+def flipped(data: bytes, places: range, count: int) -> Iterator[bytes]:
+    chance = random.Random(1)
+    for _ in range(count):
+        copy = bytearray(data)
+        copy[chance.choice(places)] ^= 1 << chance.randrange(8)
+        yield bytes(copy)
+
+
+def edit(path: Path, script: str) -> None:
+    with closing(sqlite3.connect(path)) as database:
+        database.executescript(script)
+
+
+def restore_and_use(backup: Path) -> None:
+    """Run every kind of query and write. Any exception would end a master."""
+    shutil.rmtree(data := backup.with_name("data"), ignore_errors=True)
+    data.mkdir()
+    backups.prepare(data, backup, "new", 0)
+    backups.begin(data, data / "state")
+    with closing(StateMachine.open(data / "state", "new")) as machine, closing(Lookups(machine)) as lookups:
+        index = machine.applied_index + 1
+        machine.apply([entry(index, *(Command(1, number, Login("ann")) for number in range(1, 14)))], index)
+        log = Log(machine, session=2)
+        log.login("eve", "fay"), log.follow("eve", "fay"), log.unfollow("eve", "fay")
+        log.do(Deletion("eve", log.post("eve", "new"))), log.do(Register("fay", b"\2" * 32))
+        for user in USERS:
+            lookups.timeline(user, 0, POSTS), lookups.lists(user, 1000), lookups.deletions(user, (0, 0), index, 10)
+        lookups.digest()
+
+
+def test_no_flipped_bit_passes_the_check_of_a_backup(intact: bytes, backup: Path) -> None:
+    everywhere, header, trailer = range(len(intact)), range(100), range(len(intact) - 47, len(intact))
+    for places in (everywhere, header, trailer):
+        for data in flipped(intact, places, 100):
+            backup.write_bytes(data)
+            with pytest.raises(StateError, match="wrong checksum"):
+                backups.check(backup)
+
+
+@pytest.mark.seconds
+def test_without_a_checksum_a_flipped_bit_is_found_or_harmless_and_can_be_salvaged(backup: Path) -> None:
+    backup_file.unseal(backup)
+    data, salvaged = backup.read_bytes(), backup.with_name("salvaged.db")
+    schema = range(data.index(b"CREATE") - 20, PAGE_BYTES)
+    ends_of_pages = [end - n for end in range(2 * PAGE_BYTES, len(data), PAGE_BYTES) for n in range(1, 60)]
+    found = []
+    for corrupt in flipped(data, schema, 60):
+        backup.write_bytes(corrupt)
+        with suppress(StateError):
+            restore_and_use(backup)
+    for corrupt in flipped(data, ends_of_pages, 60):
+        backup.write_bytes(corrupt)
+        try:
+            backups.check(backup)
+        except StateError:
+            found.append(backups.salvage(backup, salvaged)[0].posts)
+            salvaged.replace(backup)
+        restore_and_use(backup)
+    assert len(found) > 10
+    assert sorted(found)[len(found) // 4] >= POSTS - 1
+
+
+FLAWS = {
+    "invalid text": "UPDATE posts SET text = CAST(x'ef6c' AS TEXT) WHERE text LIKE 'post 7 of bob%'",
+    "an invalid name": "UPDATE accounts SET name = CAST(x'ef6c' AS TEXT)",
+    "a wrong type": "UPDATE posts SET text = x'00' WHERE text LIKE 'post 7 of bob%'",
+    "a negative time": "UPDATE posts SET time_unix_ns = -1 WHERE text LIKE 'post 7 of bob%'",
+    "a position beyond the log": "UPDATE posts SET position = 1 << 60 WHERE text LIKE 'post 7 of bob%'",
+    "an unknown outcome": "UPDATE sessions SET answers = x'0f00000000000000'",
+    "a renamed column": "ALTER TABLE sessions RENAME answers TO answerz",
+    "an index that disagrees with its table": """
+        DROP INDEX post_keys; CREATE INDEX post_keys ON posts(author, position) WHERE author != 'bob';
+        PRAGMA writable_schema = ON;
+        UPDATE sqlite_master SET sql = 'CREATE INDEX post_keys ON posts(author, position)' WHERE name = 'post_keys'
+    """,
+}
+
+
+@pytest.mark.parametrize("flaw", FLAWS)
+def test_backups_restores_snapshots_and_starts_find_the_same_flaws(
+    backup: Path, machine: StateMachine, tmp_path: Path, flaw: str
+) -> None:
+    backup_file.unseal(backup)
+    index = backups.check(backup).applied_index
+    edit(backup, FLAWS[flaw])
+    with closing(StateMachine.create(tmp_path / "other", CLUSTER)) as other:
+        database = other.database()
+    shutil.copy(backup, database)
+    with pytest.raises(Unreadable, match=f"^{database} is damaged.*back up another host"):
+        backups.make(tmp_path / "other", tmp_path / "new.db", 0, 0)
+    with pytest.raises(Unreadable, match="--salvage"):
+        backups.prepare(tmp_path, backup, "new", 0)
+    with pytest.raises(StateError, match=r"cannot use the received snapshot.* is damaged"):
+        stage(machine, backup, index)
+    if flaw != "a renamed column":  # no master gets that far
+        with closing(StateMachine.open(tmp_path / "other", CLUSTER)) as other, pytest.raises(Unreadable):
+            other.check()
+    assert backups.salvage(database, tmp_path / "new.db")[0].posts >= POSTS - 1
+    restore_and_use(tmp_path / "new.db")
+
+
+def test_what_an_operator_or_a_later_release_has_added_is_no_flaw(backup: Path) -> None:
+    backup_file.unseal(backup)
+    edit(backup, "CREATE TABLE notes(x); CREATE INDEX mine ON posts(text); ALTER TABLE meta ADD COLUMN later TEXT")
+    assert backups.check(backup).posts == POSTS
+
+
+def sns_backup(*words: object) -> tuple[int, str]:
+    result = CliRunner().invoke(main, ["backup", *map(str, words)], catch_exceptions=False)
+    return result.exit_code, result.output
+
+
+def test_a_backup_is_an_sqlite_file_and_its_verification_changes_nothing(intact: bytes, backup: Path) -> None:
+    status, output = sns_backup("--verify", backup)
+    assert (status, json.loads(output)["posts"], json.loads(output)["has_checksum"]) == (0, POSTS, True)
+    with closing(sqlite3.connect(backup)) as database:
+        assert database.execute("SELECT * FROM pragma_integrity_check, pragma_journal_mode").fetchall() == [
+            ("ok", "delete")
+        ]
+    assert ([*backup.parent.iterdir()], backup.read_bytes()) == ([backup], intact)
+
+
+def tar_of(data: bytes) -> bytes:
+    with tarfile.open(fileobj=(packed := io.BytesIO()), mode="w") as archive:
+        (member := tarfile.TarInfo("backup.db")).size = len(data)
+        archive.addfile(member, io.BytesIO(data))
+    return packed.getvalue()
+
+
+def foreign(_: bytes) -> bytes:
+    with closing(sqlite3.connect(":memory:")) as database:
+        database.execute("CREATE TABLE notes(text)")
+        return database.serialize()
+
+
+WRONG_FILES: dict[str, Callable[[bytes], bytes]] = {
+    "is compressed with gzip; unpack it with `gunzip": gzip.compress,
+    "is compressed with xz; unpack": lzma.compress,
+    "is compressed with bzip2; unpack": bz2.compress,
+    "is a tar archive; unpack": tar_of,
+    "is truncated: it has 40,960 of": lambda data: data[: 10 * PAGE_BYTES],
+    "is truncated: it has only 10 bytes; copy": lambda data: data[:10],
+    "is empty; copy": lambda _: b"",
+    "is not a backup of Tiny SNS: it is no SQLite database; use": lambda _: b"posts\n",
+    "is not a backup of Tiny SNS: it is the SQLite database of another program; use": foreign,
+    "has a wrong checksum": lambda data: data[:-PAGE_BYTES] + bytes(PAGE_BYTES),
+}
+
+
+@pytest.mark.parametrize("cause", WRONG_FILES)
+def test_a_wrong_file_gets_one_sentence_with_its_name_and_the_cause(intact: bytes, backup: Path, cause: str) -> None:
+    backup.write_bytes(WRONG_FILES[cause](intact))
+    status, output = sns_backup("--verify", backup)
+    assert (status, output.count("\n")) == (1, 1)
+    assert f"{backup} {cause}" in output
+
+
+def test_an_edited_backup_is_salvaged_whole(backup: Path) -> None:
+    edit(backup, "DELETE FROM posts WHERE author = 'cyd'")
+    assert "--salvage" in sns_backup("--verify", backup)[1]
+    status, output = sns_backup("--salvage", backup, salvaged := backup.with_name("salvaged.db"))
+    assert (status, json.loads(output)["incomplete_tables"]) == (0, [])
+    with closing(sqlite3.connect(backup)) as old, closing(sqlite3.connect(salvaged)) as new:
+        assert sorted(new.iterdump()) == sorted(old.iterdump())
+    restore_and_use(salvaged)
+
+
+def test_a_salvage_reads_around_lost_pages_and_reports_them(intact: bytes, backup: Path) -> None:
+    data = bytearray(intact)
+    for user in ("ann", "cyd"):
+        start = data.index(f"post 25 of {user}".encode()) // PAGE_BYTES * PAGE_BYTES
+        data[start : start + PAGE_BYTES] = bytes(PAGE_BYTES)
+    backup.write_bytes(data)
+    status, output = sns_backup("--salvage", backup, salvaged := backup.with_name("salvaged.db"))
+    assert (status, "rows of posts were lost" in output) == (0, True)
+    assert POSTS - 2 * 22 <= backups.check(salvaged).posts < POSTS
+    assert backup.read_bytes() == data
