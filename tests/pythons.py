@@ -27,7 +27,7 @@ _FOLDER = Path("build/pythons")
 
 
 @contextmanager
-def _only_installer(folder: Path) -> Iterator[None]:
+def only_installer(folder: Path) -> Iterator[None]:
     folder.parent.mkdir(parents=True, exist_ok=True)
     with folder.with_name(f"{folder.name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -39,7 +39,7 @@ def install(folder: Path, python: Path, packages: Path | None = None) -> Path:
     if platform.machine() != "x86_64":
         pytest.skip("the Pythons are locked for x86_64")
     wanted, stamp = f"{folder}\n{python.read_text()}{packages.read_text() if packages else ''}", folder / "complete"
-    with _only_installer(folder):
+    with only_installer(folder):
         if not stamp.exists() or stamp.read_text() != wanted:
             shutil.rmtree(folder, ignore_errors=True)
             subprocess.run((sys.executable, ROOT / "scripts/conda_forge", "install", python, folder), check=True)
@@ -64,7 +64,7 @@ def environment(version: str) -> Path:
         return ROOT / ".venv/bin"
     folder = _FOLDER / f"{version}-tests"
     variables = os.environ | {"PYTHON": str(interpreter(version))}
-    with _only_installer(ROOT / folder):
+    with only_installer(ROOT / folder):
         subprocess.run((ROOT / "scripts/setup", "python", folder), env=variables, stdout=sys.stderr, check=True)
         (ROOT / folder / f"lib/python{version}/site-packages/warnings.pth").write_text(_warning_filters())
     return ROOT / folder / "bin"

@@ -1,7 +1,7 @@
 """A plugin of pytest that puts each test into a tier, by what it needs. `--tier` selects tiers.
 
 A test or a file names its needs with the markers of NEEDS. Its tier is the last one among them, and `quick` without
-any. `@pytest.mark.tier("main")` moves a test into an earlier tier on purpose. A file that imports the compiled member
+any. `@pytest.mark.tier("main")` moves a test into another tier on purpose. A file that imports the compiled member
 needs no marker: a quick run skips it.
 
 Two guards keep slow tests out of `make test`. Unless a test names a need of a later tier, it fails

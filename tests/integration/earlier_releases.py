@@ -1,13 +1,23 @@
-"""The Python code of earlier releases, from the repository. Their masters use the native member of this checkout."""
+"""Earlier releases from the repository: their Python code, and the native member that their own sources compile to.
+
+Each stays in build/earlier-releases for later runs.
+"""
 
 import io
+import json
+import os
+import shutil
 import subprocess
 import tarfile
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
+from releases import member
 from tests import pythons
+from tinysns import __version__
+from tinysns.local.local_cluster import LocalCluster
 
 COMMITS = {
     "0.2.0": "c9334e7",
@@ -19,7 +29,14 @@ COMMITS = {
 }
 # An upgrade from these needs no stop: see OLDEST_NEIGHBOUR in describe_host.py.
 NEIGHBOURS = ("0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")
+_FOLDER = pythons.ROOT / "build/earlier-releases"
 _FILTER = {"filter": "data"} if hasattr(tarfile, "data_filter") else {}  # from Python 3.11.4 on
+
+
+def neighbours(*also_in_ci: str) -> list[object]:
+    """Return NEIGHBOURS as parameters of a test. Only the previous release and these are not in the tier `long`."""
+    in_ci = (NEIGHBOURS[-1], *also_in_ci)
+    return [pytest.param(one, marks=() if one in in_ci else pytest.mark.tier("long")) for one in NEIGHBOURS]
 
 
 def python() -> Path:
@@ -27,12 +44,69 @@ def python() -> Path:
     return pythons.environment(pythons.OLDEST) / "python"
 
 
-def unpack(release: str, folder: Path) -> Path:
-    """Write the release's `src` into `folder`, and return that. Skip the test if the checkout lacks its commit."""
+def library(release: str) -> Path:
+    """Return the release's `src`, for PYTHONPATH. Skip the test if the checkout lacks its commit."""
     commit = COMMITS[release]
-    archive = subprocess.run(("git", "archive", f"{commit}:src"), cwd=Path(__file__).parents[2], capture_output=True)
-    if archive.returncode:
-        pytest.skip(f"this checkout lacks commit {commit}")
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(folder, **_FILTER)
-    return folder
+    root = _FOLDER / commit
+    with pythons.only_installer(root):
+        if not root.exists():
+            command = ("git", "archive", commit, "src", "native", ".cargo")
+            archive = subprocess.run(command, cwd=pythons.ROOT, capture_output=True)
+            if archive.returncode:
+                pytest.skip(f"this checkout lacks commit {commit}")
+            unfinished = root.with_suffix(".unfinished")
+            with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
+                files.extractall(unfinished, **_FILTER)
+            unfinished.rename(root)
+    return root / "src"
+
+
+def servers(release: str) -> Path:
+    """Return the release's `src` with its native member, which the first call compiles."""
+    source = library(release)
+    with pythons.only_installer(_FOLDER / "target"):
+        if not (source / member.MEMBER.name).exists():
+            _compile(source.parent, _FOLDER / "target")
+    return source
+
+
+async def assert_runs(service: LocalCluster, name: str, release: str) -> None:
+    """Assert that the master of this host runs the Python code of the release, and has loaded no other member."""
+    status = await service.master_status(name, 60)
+    own = member.MEMBER if release == __version__ else _FOLDER / COMMITS[release] / "src" / member.MEMBER.name
+    assert (status.release, _loaded_members(status.pid)) == (release, {own.resolve()})
+
+
+def _loaded_members(pid: int) -> set[Path]:
+    lines = Path(f"/proc/{pid}/maps").read_text().splitlines()
+    return {Path(line.split(maxsplit=5)[-1]) for line in lines if member.MEMBER.name in line}
+
+
+def _compile(root: Path, target: Path) -> None:
+    """Compile the member of the sources in `root` into their `src`.
+
+    Cargo starts from a copy of this checkout's target folder, which saves the minutes that the dependencies take. It
+    cannot share that folder, because it gives our crates the same file names in every checkout.
+    """
+    environment = os.environ | {"PATH": os.pathsep.join((str(member.TOOLS), *os.get_exec_path()))}
+    options = ["--quiet", "--release", "--locked", f"--manifest-path={root}/native/Cargo.toml"]
+    options += [f"--target-dir={target}"]
+
+    def cargo(*words: str) -> bytes:
+        return subprocess.check_output(("cargo", *words, *options), cwd=root, env=environment)
+
+    shutil.rmtree(target, ignore_errors=True)
+    # Fingerprints first: if clippy runs meanwhile, no copied fingerprint vouches for a file that is still incomplete.
+    for part in (".fingerprint", "build", "deps"):
+        with suppress(FileNotFoundError, shutil.Error):  # cargo compiles whatever is missing
+            shutil.copytree(member.NATIVE / "target/release" / part, target / "release" / part)
+    packages = member.CRATES.values()
+    cargo("clean", *(f"--package={package}" for package in packages))
+    # Without optimization, our crates compile in seconds.
+    unoptimized = (f"--config=profile.release.package.{package}.opt-level=0" for package in packages)
+    output = cargo("build", "--package=raftnode", "--message-format=json-render-diagnostics", *unoptimized)
+    artifacts = [one for one in map(json.loads, output.splitlines()) if one["reason"] == "compiler-artifact"]
+    compiled = {Path(one["manifest_path"]).parent for one in artifacts if not one["fresh"]}
+    assert compiled >= {root / "native" / crate for crate in member.CRATES}, "cargo has reused a crate of this checkout"
+    (target / "release/libraftnode.so").replace(root / "src" / member.MEMBER.name)
+    shutil.rmtree(target)

@@ -9,13 +9,13 @@ from subprocess import PIPE
 
 import pytest
 
-from tests.integration.earlier_releases import COMMITS, NEIGHBOURS, python, unpack
+from tests.integration.earlier_releases import COMMITS, assert_runs, library, neighbours, python, servers
 from tests.integration.options import QUICK_ELECTIONS, UNPATCHED
 from tests.integration.posting_program import LAST
 from tinysns.client import Refusal, User
 from tinysns.local.local_cluster import LocalCluster, until
 
-pytestmark = [pytest.mark.cluster, pytest.mark.git]
+pytestmark = [pytest.mark.cluster, pytest.mark.git, pytest.mark.programs]
 
 PROGRAM = Path(__file__).with_name("posting_program.py")
 POSTS = 100  # of each author, before and after the kill
@@ -24,18 +24,18 @@ AS_RELEASED = UNPATCHED | {"settings": {"master": QUICK_ELECTIONS}}  # the check
 
 @pytest.mark.parametrize("release", COMMITS)
 async def test_an_earlier_library_works_with_these_servers(
-    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, release: str
+    make_service: Callable[..., LocalCluster], release: str
 ) -> None:
-    library = unpack(release, tmp_path_factory.mktemp("release"))
+    code = library(release)
     service = make_service(**AS_RELEASED)
     service.start()
     await service.ready()
     command = (python(), "-P", PROGRAM, service.ca, *service.client_routers)
-    environment = os.environ | {"PYTHONPATH": str(library)}
+    environment = os.environ | {"PYTHONPATH": str(code)}
     child = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, env=environment)
     try:
         async with asyncio.timeout(120):
-            assert Path((await child.stdout.readline()).decode()).is_relative_to(library)
+            assert Path((await child.stdout.readline()).decode()).is_relative_to(code)
             lines = [await child.stdout.readline() for _ in range(POSTS)]
             service.kill_master(await service.leader())
             async with service.client() as client:
@@ -76,18 +76,18 @@ class Poster:
                 self.received.append(post.text)
 
 
-@pytest.mark.parametrize("release", NEIGHBOURS)
+@pytest.mark.parametrize("release", neighbours())
 async def test_this_library_works_with_earlier_servers(
     make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, release: str
 ) -> None:
-    servers = unpack(release, tmp_path_factory.mktemp("release"))
-    program = servers / "python"
-    program.write_text(f'#!/bin/sh\nPYTHONPATH={servers} exec {python()} "$@"\n')
+    program = tmp_path_factory.mktemp("release") / "python"
+    program.write_text(f'#!/bin/sh\nPYTHONPATH={servers(release)} exec {python()} "$@"\n')
     program.chmod(0o755)
     service = make_service(python=program, **AS_RELEASED)
     service.start()
     await service.ready()
-    assert {(await service.master_status(name, 60)).release for name in service.names} == {release}
+    for name in service.names:
+        await assert_runs(service, name, release)
 
     async def have_received(counts: list[int]) -> bool:
         return all(len(poster.received) >= count for poster, count in zip(posters, counts, strict=True))

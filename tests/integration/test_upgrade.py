@@ -1,28 +1,30 @@
-"""The hosts of an earlier release are upgraded one by one, rolled back, and upgraded again, while clients write.
-
-The earlier release is its Python code from the repository, around the native member of this checkout.
-"""
+"""The hosts of an earlier release are upgraded one by one, rolled back, and upgraded again, while clients write."""
 
 import asyncio
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from tests import waiting
 from tests.integration.checks import digests_agree
-from tests.integration.earlier_releases import NEIGHBOURS, python, unpack
+from tests.integration.earlier_releases import assert_runs, neighbours, python, servers
 from tests.integration.keyed_traffic import KeyedTraffic, earlier_library
 from tests.integration.options import UNPATCHED
 from tests.integration.test_releases import limit_is_stored
+from tests.integration.traffic import Traffic
 from tinysns import __version__
-from tinysns.client import Client, Definite
+from tinysns.client import Client, Definite, Indefinite
 from tinysns.domain import levels
 from tinysns.local.keeper import HOST_VARIABLE
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators import members
+from tinysns.operators.status import transfer_leadership
+from tinysns.wire.v1.master_pb2 import LEADER, MasterStatus
 
-pytestmark = [pytest.mark.cluster, pytest.mark.git]
+pytestmark = [pytest.mark.cluster, pytest.mark.git, pytest.mark.programs]
 
 LIMIT = 100
 LEVELS = {
@@ -32,13 +34,15 @@ LEVELS = {
     "0.6.0": levels.ALL_NUMBERED,
     "0.7.0": levels.ALL_NUMBERED,
 }
+BELOW_NEWEST_LEVEL = "0.4.0"  # the last release whose upgrade raises the level
 
 
 class Hosts:
     """A cluster that the `earlier` release creates. A host runs the code in its folder `release`, if it has one."""
 
     def __init__(self, make_service: Callable[..., LocalCluster], folder: Path, earlier: str, **options: Any) -> None:
-        self._earlier, self.code = earlier, unpack(earlier, folder / "release")
+        self._earlier, self.code = earlier, servers(earlier)
+        (folder / "release").symlink_to(self.code)
         program = folder / "python"
         program.write_text(f'#!/bin/sh\nPYTHONPATH=${{{HOST_VARIABLE}:-{folder}}}/release exec {python()} "$@"\n')
         program.chmod(0o755)
@@ -61,7 +65,44 @@ class Hosts:
             await asyncio.to_thread(self.service.stop_slave, name)  # the clients go on writing
         self.restart(name, release)
         await self.service.leader()
-        assert (await self.service.master_status(name, 60)).release == release
+        await assert_runs(self.service, name, release)
+
+    async def status(self, name: str) -> MasterStatus:
+        """Return the status of a master, as soon as it has started."""
+        return await waiting.until(lambda: self.service.master_status(name), f"{name} starts", 120, pause_seconds=0.05)
+
+    async def lead_with(self, release: str, traffic: Traffic) -> str:
+        """Hand over leadership until a master of the release has committed posts within one term. Return its host."""
+
+        async def has_led() -> str | None:
+            name = await self.service.leader()
+            before = await self.status(name)
+            if before.release != release:
+                with suppress(Indefinite):  # an election has come first
+                    await transfer_leadership(before.address, self.service.to_master)
+                return None
+            await traffic.goes_on()
+            after = await self.status(name)
+            return name if (before.role, after.role, after.term) == (LEADER, LEADER, before.term) else None
+
+        return await waiting.until(has_led, f"a master of release {release} leads", 120)
+
+    async def install_with_snapshot(self, name: str, release: str, traffic: Traffic) -> None:
+        """Keep the host down until the others have compacted the entries that it lacks, and start the release there."""
+        self.service.kill_host(name)
+        await traffic.goes_on()
+        others = [other for other in self.service.names if other != name]
+        missed = max([(await self.status(other)).commit_index for other in others])
+
+        async def compacted() -> bool:
+            return min([(await self.status(other)).first_index for other in others]) > missed
+
+        async def installed() -> bool:
+            return (await self.status(name)).snapshots_installed > 0
+
+        await until(compacted, f"the logs begin after index {missed}")
+        await self.install(name, release, kill=True)
+        await until(installed, f"{name} has installed a snapshot")
 
     async def raise_level(self) -> None:
         await members.raise_level(self.service.routers, 120, self.service.to_master)
@@ -97,7 +138,59 @@ class Author:
         await until(has_posted, f"{wanted} posts", 600)
 
 
-@pytest.mark.parametrize("earlier", NEIGHBOURS)
+@pytest.mark.parametrize("earlier", neighbours())
+async def test_masters_of_two_releases_lead_each_other_exchange_snapshots_and_roll_back(
+    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, earlier: str
+) -> None:
+    """After each block, `Traffic` checks that every master has each acknowledged post once, and the same state."""
+    settings = {"master": {"consensus": {"keep_entries": 10, "compact_every_entries": 20}}}
+    hosts = Hosts(make_service, tmp_path_factory.mktemp("earlier"), earlier, settings=settings)
+    service = hosts.service
+    await service.ready()
+    async with service.client() as client:  # the snapshots then have further kinds of rows
+        eve = client.user("eve")
+        await eve.login()
+        await eve.register("a token that protects eve")
+        await eve.post("kept", key="a key" if LEVELS[earlier] >= levels.ONE_LIMIT else "")
+        assert await eve.delete_post(await eve.post("deleted"))
+
+    async def assert_releases(*releases: str) -> None:
+        for name, release in zip(service.names, releases, strict=True):
+            await assert_runs(service, name, release)
+
+    async with Traffic(service) as traffic:
+        await hosts.install_with_snapshot("h3", __version__, traffic)
+        await assert_releases(earlier, earlier, __version__)  # only the earlier release can have sent the snapshot
+        await hosts.lead_with(__version__, traffic)
+        leader = await hosts.lead_with(earlier, traffic)
+        service.kill_host(leader)
+        await traffic.goes_on()  # the election and each commit need a master of each release
+        await hosts.install(leader, __version__, kill=True)
+
+    (last,) = {"h1", "h2"} - {leader}
+    async with Traffic(service) as traffic:
+        await hosts.install_with_snapshot(last, earlier, traffic)
+        for name in (leader, "h3"):  # only this release can have sent the snapshot
+            await assert_runs(service, name, __version__)
+
+    async with Traffic(service) as traffic:
+        service.kill_host(last)
+        await traffic.goes_on()  # each committed entry is in both remaining logs, which this release writes
+        written = await hosts.status("h3")
+        for name in (leader, "h3"):
+            service.kill_host(name)
+        hosts.restart("h3", earlier)
+        opened = await hosts.status("h3")  # it runs alone, so all that it knows is from its own disk
+        assert 1 < opened.first_index < opened.last_index
+        assert opened.last_index >= written.commit_index
+        assert opened.term >= written.term
+        hosts.restart(leader, earlier)
+        await traffic.goes_on()
+        await hosts.install(last, earlier, kill=True)
+        await assert_releases(earlier, earlier, earlier)
+
+
+@pytest.mark.parametrize("earlier", neighbours(BELOW_NEWEST_LEVEL))
 async def test_a_cluster_with_a_limit_keeps_its_posts_through_upgrade_and_rollback(
     make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, earlier: str
 ) -> None:
@@ -141,7 +234,7 @@ async def test_a_cluster_with_a_limit_keeps_its_posts_through_upgrade_and_rollba
 async def test_keys_and_deletions_take_effect_once_through_upgrade_and_rollback(
     make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    earlier = "0.4.0"
+    earlier = BELOW_NEWEST_LEVEL
     hosts = Hosts(make_service, tmp_path_factory.mktemp("earlier"), earlier)
     service = hosts.service
     await service.ready()
