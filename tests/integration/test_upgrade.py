@@ -158,29 +158,30 @@ async def test_masters_of_two_releases_lead_each_other_exchange_snapshots_and_ro
         for name, release in zip(service.names, releases, strict=True):
             await assert_runs(service, name, release)
 
+    first = "h2"  # handovers reach it in every release: by the order of succession, and by the lowest node id
     async with Traffic(service) as traffic:
-        await hosts.install_with_snapshot("h3", __version__, traffic)
-        await assert_releases(earlier, earlier, __version__)  # only the earlier release can have sent the snapshot
+        await hosts.install_with_snapshot(first, __version__, traffic)
+        await assert_releases(earlier, __version__, earlier)  # only the earlier release can have sent the snapshot
         await hosts.lead_with(__version__, traffic)
         leader = await hosts.lead_with(earlier, traffic)
         service.kill_host(leader)
         await traffic.goes_on()  # the election and each commit need a master of each release
         await hosts.install(leader, __version__, kill=True)
 
-    (last,) = {"h1", "h2"} - {leader}
+    (last,) = set(service.names) - {first, leader}
     async with Traffic(service) as traffic:
         await hosts.install_with_snapshot(last, earlier, traffic)
-        for name in (leader, "h3"):  # only this release can have sent the snapshot
+        for name in (leader, first):  # only this release can have sent the snapshot
             await assert_runs(service, name, __version__)
 
     async with Traffic(service) as traffic:
         service.kill_host(last)
         await traffic.goes_on()  # each committed entry is in both remaining logs, which this release writes
-        written = await hosts.status("h3")
-        for name in (leader, "h3"):
+        written = await hosts.status(first)
+        for name in (leader, first):
             service.kill_host(name)
-        hosts.restart("h3", earlier)
-        opened = await hosts.status("h3")  # it runs alone, so all that it knows is from its own disk
+        hosts.restart(first, earlier)
+        opened = await hosts.status(first)  # it runs alone, so all that it knows is from its own disk
         assert 1 < opened.first_index < opened.last_index
         assert opened.last_index >= written.commit_index
         assert opened.term >= written.term
