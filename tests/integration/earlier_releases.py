@@ -73,8 +73,8 @@ def servers(release: str) -> Path:
 async def assert_runs(service: LocalCluster, name: str, release: str) -> None:
     """Assert that the master of this host runs the Python code of the release, and has loaded no other member."""
     status = await service.master_status(name, 60)
-    own = member.MEMBER if release == __version__ else _FOLDER / COMMITS[release] / "src" / member.MEMBER.name
-    assert (status.release, _loaded_members(status.pid)) == (release, {own.resolve()})
+    source = member.MEMBER.parent if release == __version__ else _FOLDER / COMMITS[release] / "src"
+    assert (status.release, _loaded_members(status.pid)) == (release, {source.resolve() / member.MEMBER.name})
 
 
 def _loaded_members(pid: int) -> set[Path]:
@@ -85,28 +85,21 @@ def _loaded_members(pid: int) -> set[Path]:
 def _compile(root: Path, target: Path) -> None:
     """Compile the member of the sources in `root` into their `src`.
 
-    Cargo starts from a copy of this checkout's target folder, which saves the minutes that the dependencies take. It
-    cannot share that folder, because it gives our crates the same file names in every checkout.
+    Cargo starts from a copy of this checkout's target folder, which saves the minutes that the dependencies take. In
+    the folder itself, it would overwrite this checkout's libraftnode.so.
     """
-    environment = os.environ | {"PATH": os.pathsep.join((str(member.TOOLS), *os.get_exec_path()))}
-    options = ["--quiet", "--release", "--locked", f"--manifest-path={root}/native/Cargo.toml"]
-    options += [f"--target-dir={target}"]
-
-    def cargo(*words: str) -> bytes:
-        return subprocess.check_output(("cargo", *words, *options), cwd=root, env=environment)
-
     shutil.rmtree(target, ignore_errors=True)
     # Fingerprints first: if clippy runs meanwhile, no copied fingerprint vouches for a file that is still incomplete.
     for part in (".fingerprint", "build", "deps"):
         with suppress(FileNotFoundError, shutil.Error):  # cargo compiles whatever is missing
             shutil.copytree(member.NATIVE / "target/release" / part, target / "release" / part)
-    packages = member.CRATES.values()
-    cargo("clean", *(f"--package={package}" for package in packages))
-    # Without optimization, our crates compile in seconds.
-    unoptimized = (f"--config=profile.release.package.{package}.opt-level=0" for package in packages)
-    output = cargo("build", "--package=raftnode", "--message-format=json-render-diagnostics", *unoptimized)
-    artifacts = [one for one in map(json.loads, output.splitlines()) if one["reason"] == "compiler-artifact"]
-    compiled = {Path(one["manifest_path"]).parent for one in artifacts if not one["fresh"]}
+    command = ["cargo", "build", "--quiet", "--release", "--locked", "--package=raftnode", f"--target-dir={target}"]
+    command += [f"--manifest-path={root}/native/Cargo.toml", "--message-format=json-render-diagnostics"]
+    # Without optimization, our crates compile in seconds, and cargo cannot mistake the copied ones for them.
+    command += [f"--config=profile.release.package.{package}.opt-level=0" for package in member.CRATES.values()]
+    environment = os.environ | {"PATH": os.pathsep.join((str(member.TOOLS), *os.get_exec_path()))}
+    messages = map(json.loads, subprocess.check_output(command, cwd=root, env=environment).splitlines())
+    compiled = {Path(one["manifest_path"]).parent for one in messages if one.get("fresh") is False}
     assert compiled >= {root / "native" / crate for crate in member.CRATES}, "cargo has reused a crate of this checkout"
     (target / "release/libraftnode.so").replace(root / "src" / member.MEMBER.name)
     shutil.rmtree(target)
