@@ -191,6 +191,19 @@ async def test_a_delay_after_a_rejection_is_no_overload(
             await asyncio.sleep(0.2)
 
 
+async def test_two_slow_batches_after_a_rejection_both_complete(cluster: Cluster, client: Client) -> None:
+    await client.list("ada")
+    with cluster.shedding(), pytest.raises(Unreachable):
+        await client.list("ada")
+    for master in cluster.masters:
+        master.read_seconds = 0.025 * len(cluster.masters)
+    async with asyncio.TaskGroup() as reads:
+        for _ in range(2):
+            for _ in range(150):
+                reads.create_task(client.list("ada"))
+            await asyncio.sleep(2)
+
+
 @pytest.mark.parametrize(("seconds", "is_reported"), [(1, False), (5, True)])
 async def test_a_client_reports_its_standing_queue_at_most_once_a_second(
     cluster: Cluster, client: Client, seconds: float, is_reported: bool

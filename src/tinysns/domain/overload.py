@@ -1,8 +1,8 @@
 """Decide when a queue of reads sheds load, and when queueing is worth a report. runtime/limiter.py has the queue.
 
-Invariant: a queue rejects nothing before many of its reads have really timed out, in an interval in which it never
-drained. A batch that fits its deadline therefore completes, unless it begins during an overload, or
-keeps growing right after one.
+Invariant: no overload begins before many reads of a queue have really timed out, in an interval in which it never
+drained. A batch that fits its deadline therefore completes, unless it begins during an overload, or in a
+flood right after one.
 
 The state changes at the end of an *interval*, and "x3" means three intervals in a row:
 
@@ -10,7 +10,7 @@ The state changes at the end of an *interval*, and "x3" means three intervals in
        ^---------no more----'                           ^----growth----'
 
 An outage, or TARGET_DELAY_SECONDS without any read, leads from every state to NORMAL. A client goes from NORMAL to
-WARY if its masters still seem overloaded (client/_links/read_limit.py), and leaves that state like PROBING.
+WARY if its masters still seem overloaded (client/_links/read_limit.py), and from there to PROBING or back.
 
 Rejected: CoDel alone, which sheds every burst, and newest first, which starves callers that wait for each response.
 """
@@ -39,7 +39,7 @@ class State(Enum):
     PROBING = auto()
     """As in LATE, to see whether the queue grows again. Rejections cannot show that, because callers may retry."""
     WARY = auto()
-    """Nothing is rejected, but a queue that grows again starts shedding without waiting for misses."""
+    """Nothing is rejected. Growth leads to PROBING, so that one further batch is served, but a flood is shed."""
 
 
 @dataclass(slots=True)
@@ -103,7 +103,7 @@ class Shedder:
             case State.PROBING | State.WARY if interval.was_idle:
                 self.become(State.NORMAL, length)
             case State.PROBING | State.WARY if interval.has_many_misses or self._has_backlog(interval):
-                self.become(State.SHEDDING, length)
+                self.become(State.SHEDDING if self.state is State.PROBING else State.PROBING, length)
             case State.PROBING | State.WARY if interval.has_grown or interval.rejected:
                 self._intervals = 0
             case State.PROBING | State.WARY if is_due:

@@ -5,9 +5,9 @@ be too much, so the *window* follows AIMD, as in TCP. It is halved when a read i
 there, and during an overload also after a slow response. It grows by one read for each response, but during an overload
 only for each window of them.
 
-The queue of a small client is often idle, even while the masters are overloaded. It therefore becomes WARY if the
-masters shed a read while others wait here, or respond slowly soon after a rejection. Otherwise, such clients would
-again build a backlog that lasts for a whole deadline.
+The queue of a small client is often idle, even while the masters are overloaded. It therefore becomes WARY if they
+respond slowly soon after a rejection, since such clients would otherwise fill their queues again for a whole deadline.
+A rejection alone is no such sign: it shrinks the window, so the queue would grow even in front of idle masters.
 """
 
 import asyncio
@@ -63,8 +63,6 @@ class ReadLimit:
             self._shed_at = _now()
             if has_slot:
                 self._set_window(self._window / 2)
-                if len(self._limiter) > self._limiter.limit:
-                    self._limiter.become_wary()
             raise _overloaded(str(e)) from None
         except TimeoutError:
             if deadline.began < self._pool.serving_since(self._only):  # an outage has delayed this read
