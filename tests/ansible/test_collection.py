@@ -14,7 +14,9 @@ import yaml
 from tests.ansible import collection
 from tests.ansible.control_machines import programs_of
 from tests.ansible.playbook import BIN, REPOSITORY, play
+from tests.storage.logs import empty_backup
 from tinysns import __version__
+from tinysns.domain.positions import index_after_restore
 
 pytestmark = pytest.mark.ansible
 
@@ -155,6 +157,9 @@ def test_the_oldest_and_the_newest_control_machine_install_a_release_file(
     programs = programs_of(machine)
     check_release_file(project, tmp_path, programs, MAKES_CERTIFICATES)
     assert (tmp_path / "pki/hosts/a.master.pem").exists()
+    check_backup = project / "collections/ansible_collections/tinysns/cluster/scripts/check_backup"
+    first_index = subprocess.check_output((programs / "python", check_backup, empty_backup(tmp_path), "7"))
+    assert int(first_index) == index_after_restore(7)
     words = ("tinysns.cluster.deploy", "--inventory=hosts.ini", "--syntax-check")
     environment = collection.environment() | {"ANSIBLE_COLLECTIONS_PATH": f"{project}/collections"}
     play(*words, folder=tmp_path, environment=environment, programs=programs).succeeded()

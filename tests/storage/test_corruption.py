@@ -223,6 +223,13 @@ def test_a_salvage_reads_around_lost_pages_and_reports_them(intact: bytes, backu
         data[start : start + PAGE_BYTES] = bytes(PAGE_BYTES)
     backup.write_bytes(data)
     status, output = sns_backup("--salvage", backup, salvaged := backup.with_name("salvaged.db"))
-    assert (status, "rows of posts were lost" in output) == (0, True)
+    assert (status, "rows of posts may be lost" in output) == (0, True)
     assert POSTS - 2 * 22 <= backups.check(salvaged).posts < POSTS
     assert backup.read_bytes() == data
+
+
+def test_a_salvage_reports_rows_that_a_scan_skips_without_an_error(intact: bytes, backup: Path) -> None:
+    data = bytearray(intact)
+    data[data.index(b"dee" + b"\1" * 32) // PAGE_BYTES * PAGE_BYTES + 4] ^= 1  # the number of cells in that page
+    backup.write_bytes(data)
+    assert backups.salvage(backup, backup.with_name("salvaged.db"))[1] == ["accounts"]

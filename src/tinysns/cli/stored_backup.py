@@ -26,5 +26,5 @@ def salvage(source: Path, file: Path) -> dict[str, object]:
         raise click.ClickException(str(e)) from None
     if incomplete_tables:
         lost = ", ".join(incomplete_tables)
-        click.echo(f"sns: rows of {lost} were lost or changed; see 'Corrupt backups' in docs/operations.md", err=True)
+        click.echo(f"sns: rows of {lost} may be lost or changed; see 'Corrupt backups' in docs/operations.md", err=True)
     return asdict(found) | {"incomplete_tables": incomplete_tables}

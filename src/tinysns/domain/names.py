@@ -1,5 +1,7 @@
 """Validate user names and posts. This happens before a write enters the log, and is not repeated later."""
 
+from __future__ import annotations  # scripts/check_backup imports this with Python 3.9
+
 import re
 
 # A write beyond one of these limits is rejected.

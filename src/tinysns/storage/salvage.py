@@ -26,6 +26,7 @@ from tinysns.storage.schema import (
 _Row = tuple[object, ...]
 _READ_ERRORS = (sqlite3.Error, UnicodeDecodeError)
 _BY_USER = {"posts": "author", "follows": "user"}
+_FIRST_VERSIONS = {"accounts": 3, "deletions": 4}  # of the schema, from which a database always has the table
 _WITH_POSITIONS = ("users", "follows", "posts")
 _LAST_POSITION = f"""
 SELECT max(coalesce((SELECT max(since) FROM users), 0), coalesce((SELECT max(position) FROM posts), 0),
@@ -34,7 +35,7 @@ SELECT max(coalesce((SELECT max(since) FROM users), 0), coalesce((SELECT max(pos
 
 
 def copy_valid_rows(source: Path, target: Path) -> list[str]:
-    """Write the new database `target`, and return the tables that have lost or changed rows. Raise StateError."""
+    """Write the new database `target`, and return the tables that may have lost or changed rows. Raise StateError."""
     write_empty(target, "unknown")
     with (
         closing(connect(source, read_only=True) if has_log(source) else connect_unchanging(source)) as old,
@@ -72,6 +73,17 @@ class _Reader:
             self.incomplete_tables.add(table)
             return {}
 
+    def check(self, table: str) -> None:
+        """Note a table that is missing or has a corrupt page, because a scan can skip rows there without an error."""
+        try:
+            ((version,),) = self._database.execute("PRAGMA user_version")
+            is_expected = version >= _FIRST_VERSIONS.get(table, 0) or columns_of(self._database, table)
+            if not is_expected or self._database.execute(f"PRAGMA integrity_check({table})").fetchone() == ("ok",):
+                return
+        except _READ_ERRORS:
+            pass
+        self.incomplete_tables.add(table)
+
     def rows(self, table: str, columns: Columns, last_index: int, of_user: str = "") -> Iterator[_Row]:
         """Yield the valid rows, some of them twice."""
         keys = sorted((name for name, (_, place) in columns.items() if place), key=lambda name: columns[name][1])
@@ -105,9 +117,8 @@ class _Reader:
 
 
 def _copy_table(reader: _Reader, new: sqlite3.Connection, table: str, expected: Columns, last_index: int) -> None:
+    reader.check(table)
     if not (columns := reader.columns(table, expected)):
-        if table in _WITH_POSITIONS:
-            reader.incomplete_tables.add(table)
         return
     if columns.keys() < expected.keys() - {"owner"}:  # the first schema had no owners of sessions
         reader.incomplete_tables.add(table)
