@@ -204,6 +204,17 @@ async def test_two_slow_batches_after_a_rejection_both_complete(cluster: Cluster
             await asyncio.sleep(2)
 
 
+async def test_a_lone_client_of_slow_masters_reports_steadily(cluster: Cluster, client: Client) -> None:
+    for master in cluster.masters:
+        master.read_seconds = len(cluster.masters) / 20
+    async with asyncio.TaskGroup() as reads:
+        for _ in range(30 * 15):
+            reads.create_task(client.list("ada"))
+            await asyncio.sleep(1 / 30)
+        reports = [master.overload_reports for master in cluster.masters]
+    assert min(reports) >= 6
+
+
 @pytest.mark.parametrize(("seconds", "is_reported"), [(1, False), (5, True)])
 async def test_a_client_reports_its_standing_queue_at_most_once_a_second(
     cluster: Cluster, client: Client, seconds: float, is_reported: bool

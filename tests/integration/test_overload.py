@@ -21,8 +21,8 @@ from tinysns.runtime.tasks import cancel
 
 pytestmark = pytest.mark.cluster
 
-AUTHORS = [f"author{n}" for n in range(4000)]
-BURST = 40  # pages in each 50 ms, which is more than three fast masters can answer
+AUTHORS = [f"author{n}" for n in range(12_000)]  # so a page costs the masters far more than this process
+LOAD = 2  # pages for each one that is served. On a busy machine, a fixed rate would overload only the client
 LIMITS = replace(HOWEVER_SLOW, deadline_seconds=2.0, try_seconds=60.0)
 
 
@@ -32,23 +32,28 @@ async def test_an_overload_is_reported_and_survives_the_kill_of_the_leader(
     service = make_service()
     service.start()
     await service.ready()
-    outcomes, posted = Counter[str](), []
+    outcomes, posted, due = Counter[str](), [], 0
 
     async def read() -> None:
+        nonlocal due
         try:
             await crowd.timeline_page("bob")
+            due += LOAD
             outcomes["answered"] += 1
         except Unreachable as e:
             outcomes["overloaded" if "overloaded" in str(e) else "late"] += 1
 
     async def flood() -> None:
+        nonlocal due
         async with asyncio.TaskGroup() as reads:
             while True:
-                for _ in range(BURST):
+                for _ in range(due + 1):
                     reads.create_task(read())
+                due = 0
                 await asyncio.sleep(0.05)
 
     async def is_reported() -> bool:
+        await asyncio.sleep(1)  # a status costs this process as much as many pages
         posted.append(str(len(posted)))
         await client.user(AUTHORS[0]).post(posted[-1])
         status = await observe(inventory_of(service))

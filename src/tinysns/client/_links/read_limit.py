@@ -110,8 +110,11 @@ class ReadLimit:
             self._set_window(self._window / 2)
 
     def _report_queueing(self) -> None:
-        """Tell the masters, which cannot see this queue. A report costs each one a health check, hence the budget."""
-        if self._served_since_report >= MAX_READS:
+        """Tell the masters, which cannot see this queue. A report costs each one a health check, hence the budget.
+
+        Few clients must report more often, because the masters need a report about once a second.
+        """
+        if self._served_since_report >= min(MAX_READS, self._pool.route.clients):
             self._served_since_report = 0
             for serving in self._pool.in_state(link.State.SERVING):
                 serving.report_overload()
