@@ -191,6 +191,8 @@ WRONG_FILES: dict[str, Callable[[bytes], bytes]] = {
     "is a tar archive; unpack": tar_of,
     "is truncated: it has 40,960 of": lambda data: data[: 10 * PAGE_BYTES],
     "is truncated: it has only 10 bytes; copy": lambda data: data[:10],
+    "does not end with its checksum, so it was truncated": lambda data: data[:-10],
+    "does not end with its checksum, so it was truncated or extended": lambda data: data + b"\n",
     "is empty; copy": lambda _: b"",
     "is not a backup of Tiny SNS: it is no SQLite database; use": lambda _: b"posts\n",
     "is not a backup of Tiny SNS: it is the SQLite database of another program; use": foreign,

@@ -31,11 +31,11 @@ _SQLITE = b"SQLite format 3\0"
 _HEADER = struct.Struct(">16xHB5xII28xI4xI20xI4x")
 _NEWEST_FORMAT = 2
 _COMPRESSED = {
-    b"\x1f\x8b": ("gzip", "gunzip --keep"),
-    b"\xfd7zXZ\0": ("xz", "unxz --keep"),
-    b"BZh": ("bzip2", "bunzip2 --keep"),
-    b"\x28\xb5\x2f\xfd": ("zstd", "unzstd"),
-    b"PK\3\4": ("zip", "unzip"),
+    b"\x1f\x8b": ("gzip", "gunzip < {} > unpacked.db"),
+    b"\xfd7zXZ\0": ("xz", "unxz < {} > unpacked.db"),
+    b"BZh": ("bzip2", "bunzip2 < {} > unpacked.db"),
+    b"\x28\xb5\x2f\xfd": ("zstd", "unzstd < {} > unpacked.db"),
+    b"PK\3\4": ("zip", "unzip {}"),
 }
 _TAR, _TAR_OFFSET = b"ustar", 257
 _COPY_AGAIN = "copy it again, or use another backup"
@@ -88,8 +88,8 @@ def salvage_advice(path: Path) -> str:
 
 def _verify_bytes(path: Path, file: BinaryIO) -> bool:
     size_bytes = path.stat().st_size
-    start = file.read(_TAR_OFFSET + len(_TAR))
-    _require_unpacked(path, start)
+    require_unpacked(path)
+    start = file.read(_HEADER.size)
     is_sqlite = _SQLITE.startswith(start[: len(_SQLITE)])
     if is_sqlite and len(start) < _HEADER.size:
         raise StateError(f"{path} is truncated: it has only {size_bytes} bytes", _COPY_AGAIN)
@@ -104,6 +104,11 @@ def _verify_bytes(path: Path, file: BinaryIO) -> bool:
         file.seek(0)
         if trailer != _MARK + _sha256(file, declared_bytes):
             raise StateError(f"{path} has a wrong checksum, so it is corrupt or was edited", other_backup(path))
+    elif is_sqlite and size_bytes > declared_bytes:
+        file.seek(declared_bytes)
+        if _MARK.startswith(file.read(len(_MARK))):
+            problem = f"{path} does not end with its checksum, so it was truncated or extended"
+            raise StateError(problem, f"copy it again, {other_backup(path)}")
     if not is_sqlite or application != APPLICATION_ID:
         kind = "it is the SQLite database of another program" if is_sqlite else "it is no SQLite database"
         raise StateError(f"{path} is not a backup of Tiny SNS: {kind}", "use a file that playbooks/backup.yml has made")
@@ -118,15 +123,18 @@ def _verify_bytes(path: Path, file: BinaryIO) -> bool:
     return has_checksum
 
 
-def _require_unpacked(path: Path, start: bytes) -> None:
+def require_unpacked(path: Path) -> None:
+    """Raise StateError for an empty or compressed file or an archive, or OSError."""
+    with path.open("rb") as file:
+        start = file.read(_TAR_OFFSET + len(_TAR))
     if not start:
         raise StateError(f"{path} is empty", _COPY_AGAIN)
     packed = [(f"is compressed with {kind}", how) for m, (kind, how) in _COMPRESSED.items() if start.startswith(m)]
     if start[_TAR_OFFSET:] == _TAR and not start.startswith(_SQLITE):
-        packed.append(("is a tar archive", "tar -xf"))
+        packed.append(("is a tar archive", "tar -xf {}"))
     for problem, command in packed:
         raise StateError(
-            f"{path} {problem}", f"unpack it with `{command} {shlex.quote(str(path))}`, and use the result"
+            f"{path} {problem}", f"unpack it with `{command.format(shlex.quote(str(path)))}`, and use the result"
         )
 
 

@@ -17,7 +17,10 @@ from tinysns.storage.layout import DATABASE, INCOMING
 from tinysns.storage.schema import StateError, check_belongs, connect, read_applied_index
 from tinysns.storage.views import Source, Views
 
-_OTHER_SNAPSHOT = "wait for the next snapshot"
+_OTHER_SNAPSHOT = (
+    "the data of its sender may be corrupt, so wait for the next snapshot. If those of all masters are rejected,"
+    " see 'Corrupt backups' in docs/operations.md"
+)
 
 
 class BadCopy(StateError):
