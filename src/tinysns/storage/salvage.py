@@ -138,6 +138,8 @@ def _copy_meta(reader: _Reader, new: sqlite3.Connection, expected: Columns) -> i
 
     stored = [index for (index,) in read("applied_index", MAX_EXACT_INDEX) if isinstance(index, int)]
     last_index = max([entry_of(new.execute(_LAST_POSITION).fetchone()[0]), *stored])
+    if stored != [last_index]:
+        reader.incomplete_tables.add("meta")
     new.execute("UPDATE meta SET applied_index = ?, limit_posts = ?", (last_index, UNKNOWN_LIMIT))
     for name in reader.columns("meta", expected).keys() - {"id", "applied_index", "user_count", "level"}:
         new.executemany(f"UPDATE meta SET {name} = ?", read(name, last_index))
