@@ -102,8 +102,10 @@ class Shedder:
                 self.become(State.PROBING, length)
             case State.PROBING | State.WARY if interval.was_idle:
                 self.become(State.NORMAL, length)
-            case State.PROBING | State.WARY if interval.has_many_misses or self._has_backlog(interval):
-                self.become(State.SHEDDING if self.state is State.PROBING else State.PROBING, length)
+            case State.PROBING if interval.has_many_misses or self._has_backlog(interval):
+                self.become(State.SHEDDING, length)
+            case State.WARY if interval.has_many_misses or self._has_backlog(interval):
+                self.become(State.PROBING, length)
             case State.PROBING | State.WARY if interval.has_grown or interval.rejected:
                 self._intervals = 0
             case State.PROBING | State.WARY if is_due:

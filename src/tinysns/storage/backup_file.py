@@ -129,13 +129,13 @@ def require_unpacked(path: Path) -> None:
         start = file.read(_TAR_OFFSET + len(_TAR))
     if not start:
         raise StateError(f"{path} is empty", _COPY_AGAIN)
-    packed = [(f"is compressed with {kind}", how) for m, (kind, how) in _COMPRESSED.items() if start.startswith(m)]
+    quoted = shlex.quote(str(path))
+    for magic, (kind, command) in _COMPRESSED.items():
+        if start.startswith(magic):
+            remedy = f"unpack it with `{command.format(quoted)}`, and use the result"
+            raise StateError(f"{path} is compressed with {kind}", remedy)
     if start[_TAR_OFFSET:] == _TAR and not start.startswith(_SQLITE):
-        packed.append(("is a tar archive", "tar -xf {}"))
-    for problem, command in packed:
-        raise StateError(
-            f"{path} {problem}", f"unpack it with `{command.format(shlex.quote(str(path)))}`, and use the result"
-        )
+        raise StateError(f"{path} is a tar archive", f"unpack it with `tar -xf {quoted}`, and use the result")
 
 
 def _sha256(file: BinaryIO, size_bytes: int) -> bytes:

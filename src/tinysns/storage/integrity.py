@@ -19,17 +19,14 @@ from pathlib import Path
 from tinysns.domain import levels
 from tinysns.domain.positions import end_of, entry_of
 from tinysns.storage.damage import REBUILD, Unreadable, translate_damage
-from tinysns.storage.schema import FOREVER, connect_empty, read_applied_index
+from tinysns.storage.schema import FOREVER, Columns, columns_of, connect_empty, read_applied_index
 from tinysns.storage.sessions import are_answers
-
-Columns = dict[str, tuple[str, int]]
-"""The type of each column and its place in the primary key, by name and in the order of the table."""
 
 # What the first schema already had. `complete_schema` adds the rest.
 _FIRST_COLUMNS = {"meta": 4, "users": 2, "follows": 4, "posts": 4, "sessions": 4}
 _FIRST_INDEX = "followers"
 _POSITIONS = ("position", "since", "gone_position", "mark_position", "swept_position")
-_INDEXES = ("applied_index", "installed_index", "forgotten_index", "used_index", "entry")
+_LOG_INDEXES = ("applied_index", "installed_index", "forgotten_index", "used_index", "entry")
 _CODES_OF_WRONG_CONTENT = (sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CONSTRAINT, sqlite3.SQLITE_MISMATCH)
 
 
@@ -55,20 +52,15 @@ def translate_corruption(path: Path, remedy: str) -> Iterator[None]:
         raise Unreadable(path, str(e), remedy) from e
 
 
-def columns_of(database: sqlite3.Connection, table: str) -> Columns:
-    rows = database.execute("SELECT name, type, pk FROM pragma_table_info(?)", (table,))
-    return {name: (kind, key_place) for name, kind, key_place in rows}
-
-
 def validity(database: sqlite3.Connection, columns: Columns, last_index: int) -> str:
     """Return the SQL condition for a valid row of this database, whose log ends at `last_index`, apart from UTF-8."""
     database.create_function("are_answers", 1, are_answers, deterministic=True)
     ranges = {
         **dict.fromkeys(_POSITIONS, f"{{0}} BETWEEN 0 AND {end_of(last_index)}"),
-        **dict.fromkeys(_INDEXES, f"{{0}} BETWEEN 0 AND {last_index}"),
+        **dict.fromkeys(_LOG_INDEXES, f"{{0}} BETWEEN 0 AND {last_index}"),
         "until": f"(until = {FOREVER} OR until BETWEEN 0 AND {end_of(last_index)})",
         "level": f"level BETWEEN {levels.OLDEST} AND {levels.NEWEST}",
-        "session": "1",
+        "session": "1",  # any integer, because ids are random and stored with a sign
         "answers": "are_answers(CAST(answers AS BLOB))",
     }
     conditions = []
@@ -97,6 +89,7 @@ def _flaw_of_schema(database: sqlite3.Connection) -> str:
     for table, expected in expected_tables().items():
         found, wanted = [*columns_of(database, table).items()], [*expected.items()]
         required = _FIRST_COLUMNS.get(table, len(wanted) if found else 0)
+        # SQLite ignores the case of a name, but `complete_schema` would try to add that column again.
         has_wrong_case = any(name not in expected and name.lower() in expected for name, _ in found)
         if table == "meta":  # releases have added further columns in different orders, and statements name them
             found = found[:required]

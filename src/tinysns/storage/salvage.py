@@ -12,12 +12,14 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 from tinysns.domain.positions import MAX_EXACT_INDEX, entry_of
-from tinysns.storage.integrity import Columns, columns_of, expected_tables, validity
+from tinysns.storage.integrity import expected_tables, validity
 from tinysns.storage.recovery import has_log
 from tinysns.storage.schema import (
     FOREVER,
     UNKNOWN_LIMIT,
+    Columns,
     StateError,
+    columns_of,
     connect,
     connect_unchanging,
     write_empty,

@@ -14,6 +14,9 @@ UNKNOWN_LIMIT = FOREVER - 1
 Posts carry it like any other limit. So one that lands after the first expiry makes the limit unknown again, not absent.
 """
 
+Columns = dict[str, tuple[str, int]]
+"""The type of each column and its place in the primary key, by name and in the order of the table."""
+
 SCHEMA_VERSION = 3
 _FIRST_VERSION = 1  # the oldest version that `complete_schema` can upgrade
 APPLICATION_ID = 0x534E5321  # "SNS!"; identifies our files, also for `file sns.db`
@@ -218,11 +221,11 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
 def complete_schema(database: sqlite3.Connection) -> None:
     """Add the columns, tables, indexes and the trigger that states of earlier versions lack."""
     # The level comes before the limit, which shows the release, so that an interrupted call finds the same one again.
-    level = levels.REMOVALS if "limit_posts" in _columns(database, "meta") else levels.OLDEST
+    level = levels.REMOVALS if "limit_posts" in columns_of(database, "meta") else levels.OLDEST
     by_release = (f"level INTEGER NOT NULL DEFAULT {level}", f"limit_posts INTEGER NOT NULL DEFAULT {UNKNOWN_LIMIT}")
     of_meta = (("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION, *by_release, *_NOTES))
     for table, column in (*of_meta, ("sessions", _OWNER)):
-        if column.split()[0] not in _columns(database, table):
+        if column.split()[0] not in columns_of(database, table):
             database.execute(f"ALTER TABLE {table} ADD COLUMN {column}")
     database.execute(_ACCOUNTS)
     database.execute(_FOLLOWED)
@@ -281,8 +284,9 @@ def unsigned(stored: int) -> int:
     return stored & ((1 << 64) - 1)
 
 
-def _columns(database: sqlite3.Connection, table: str) -> set[str]:
-    return {name for _, name, *_ in database.execute(f"PRAGMA table_info({table})")}
+def columns_of(database: sqlite3.Connection, table: str) -> Columns:
+    rows = database.execute("SELECT name, type, pk FROM pragma_table_info(?)", (table,))
+    return {name: (kind, key_place) for name, kind, key_place in rows}
 
 
 def _number(database: sqlite3.Connection, query: str) -> int:

@@ -37,7 +37,8 @@ class ReadLimit:
         self._pool, self._only = pool, only
         self._limiter = Limiter(self._max_window, self._report_queueing, partial(pool.serving_since, only))
         self._window_cut = 0.0  # by how much the window is below its maximum
-        self._shed_at = self._slowed_at = -math.inf
+        self._shed_at = -math.inf
+        self._halved_at = -math.inf  # for a slow response
         self._base = _BaseLatency()
         self._catching_up = 0
         self._served_since_report = 0
@@ -105,8 +106,8 @@ class ReadLimit:
             self._set_window(self._window + 1)
         elif not is_slow:
             self._set_window(self._window + 1 / max(1, self._window))
-        elif sent_at >= self._slowed_at:  # once per round trip, because one stall delays all reads in flight
-            self._slowed_at = _now()
+        elif sent_at >= self._halved_at:  # once per round trip, because one stall delays all reads in flight
+            self._halved_at = _now()
             self._set_window(self._window / 2)
 
     def _report_queueing(self) -> None:
