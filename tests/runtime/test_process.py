@@ -1,5 +1,7 @@
 """The exit status and the log show why a process ended."""
 
+import contextlib
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -105,3 +107,62 @@ def test_a_client_that_leaves_during_the_last_send_is_not_logged_and_hides_no_er
     assert ended.returncode == 0, ended.stderr
     assert "ExecuteBatchError" not in ended.stderr
     assert "ZeroDivisionError" in ended.stderr
+
+
+FORGES_PRIORITIES = """
+import logging, sys, threading, warnings
+from tinysns.runtime.process import CannotStart, run
+
+TEXT = "said\\n<0>forged\\0<0>forged" + "\\udc80" * 60_000
+
+class Leaves:
+    def __del__(self):
+        fail()
+
+def fail():
+    raise ValueError(TEXT)
+
+async def main(_):
+    log = logging.getLogger("test")
+    log.info("info %s", TEXT)
+    log.warning("warning %s", TEXT)
+    log.info("failover", extra={"journal_level": logging.WARNING})
+    log.error("error", exc_info=ValueError(TEXT))
+    warnings.warn("deprecated " + TEXT)
+    Leaves()
+    (thread := threading.Thread(target=fail)).start()
+    thread.join()
+    raise CannotStart("cannot start " + TEXT)
+
+run("master", main)
+fail()
+"""
+
+
+def standard_error(address: str) -> list[bytes]:
+    """Return the lines that the program writes to a socket with this relative path."""
+    Path(address).parent.mkdir(parents=True)
+    with socket.create_server(address, family=socket.AF_UNIX) as server, socket.socket(socket.AF_UNIX) as stream:
+        stream.connect(address)
+        with subprocess.Popen((sys.executable, "-c", FORGES_PRIORITIES), stderr=stream.fileno()):
+            stream.close()
+            with server.accept()[0] as connection, connection.makefile("rb") as received:
+                return received.read().replace(b"\0", b"\n").splitlines()
+
+
+def test_each_line_in_the_journal_has_the_priority_of_its_message(tmp_path: Path) -> None:
+    with contextlib.chdir(tmp_path):  # the whole path would be too long for a socket
+        lines = standard_error("run/systemd/journal/stdout")
+    assert {line[:3] for line in lines} == {b"<3>", b"<4>", b"<6>"}
+    assert max(map(len, lines)) < 48 * 1024  # journald would split it, and read a prefix in the rest
+    priorities = {line[3:].rpartition(b": ")[2]: line[:3] for line in lines}
+    expected = {b"info said": b"<6>", b"warning said": b"<4>", b"failover": b"<4>", b"deprecated said": b"<4>"}
+    assert priorities.items() >= (expected | {b"cannot start said": b"<3>"}).items()
+    assert lines.count(b"<3>ValueError: said") == 4
+
+
+def test_another_destination_gets_no_priorities(tmp_path: Path) -> None:
+    with contextlib.chdir(tmp_path):
+        lines = standard_error("run/another/stdout")
+    assert b"INFO master test: failover" in lines
+    assert not [line for line in lines if line.startswith((b"<3>", b"<4>", b"<6>"))]

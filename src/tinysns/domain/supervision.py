@@ -133,6 +133,8 @@ class Log:
 
     what: str | Ended
     bad: bool = False
+    is_failed_start: bool = False  # the master has not got far enough to log the cause itself
+    is_recovery: bool = False  # it ends the story that a warning has begun
 
 
 @dataclass(frozen=True, slots=True)
@@ -260,10 +262,12 @@ def _tick(rules: Rules, watch: Watch, event: Tick) -> Outcome:
         return _stuck(watch)
     silent_seconds = round(due - watch.heartbeat_at, 1)
     reason = f"sent no heartbeat for {silent_seconds:g} s" if watch.stop_by is None else "did not stop in time"
-    if watch.stop_by is None and not watch.heartbeat_seen:
+    is_failed_start = watch.stop_by is None and not watch.heartbeat_seen
+    if is_failed_start:
         reason = f"did not come up within {rules.start_seconds:g} s"
     killed = replace(watch, phase=Phase.KILLED, killed_at=event.at)
-    return killed, (Kill(watch.pid), Log(f"the master (pid {watch.pid}) {reason}: SIGKILL", bad=True))
+    log = Log(f"the master (pid {watch.pid}) {reason}: SIGKILL", bad=True, is_failed_start=is_failed_start)
+    return killed, (Kill(watch.pid), log)
 
 
 def _start(watch: Watch) -> Outcome:
@@ -299,12 +303,14 @@ def _has_process(rules: Rules, watch: Watch, event: Spawned | Adopted) -> Outcom
         killed_at=0.0,
         starts=watch.starts + 1,
     )
-    log = Log(f"{'adopted the running' if adopted else 'started a'} master, pid {event.pid}")
+    log = Log(
+        f"{'adopted the running' if adopted else 'started a'} master, pid {event.pid}", is_recovery=watch.starts > 0
+    )
     return (new, (log,)) if watch.stop_by is None else (new, (log, Terminate(event.pid)))
 
 
 def _start_failed(rules: Rules, watch: Watch, event: StartFailed) -> Outcome:
-    log = Log(f"cannot start the master: {event.why}", bad=True)
+    log = Log(f"cannot start the master: {event.why}", bad=True, is_failed_start=True)
     if watch.stop_by is not None:
         return replace(watch, phase=Phase.FINISHED), (log, Finish())
     later = event.at + max(rules.restart_delay_seconds, BACK_OFF_SECONDS[-1])
@@ -335,7 +341,7 @@ def _heartbeat(rules: Rules, watch: Watch, event: Heartbeat) -> Outcome:
         return killed, (Kill(watch.pid), Log(f"{for_long}: SIGKILL", bad=True))
     if reported.stuck and not watch.stuck:
         return reported, (Log(for_long, bad=True),)
-    return reported, ((Log(f"{loop} runs again"),) if watch.stuck and not reported.stuck else ())
+    return reported, ((Log(f"{loop} runs again", is_recovery=True),) if watch.stuck and not reported.stuck else ())
 
 
 def _exited(rules: Rules, watch: Watch, event: Exited) -> Outcome:
@@ -349,7 +355,8 @@ def _exited(rules: Rules, watch: Watch, event: Exited) -> Outcome:
         return replace(gone, phase=Phase.FINISHED), (Log(ended), Finish())
     delay_seconds = max(rules.restart_delay_seconds, _back_off_seconds(crashes, ended))
     gone = replace(gone, next_start_at=event.at + delay_seconds)
-    log = Log(structs.replace(ended, next_start_seconds=delay_seconds), bad=True)
+    is_failed_start = not watch.heartbeat_seen and ended.status != USAGE_STATUS
+    log = Log(structs.replace(ended, next_start_seconds=delay_seconds), bad=True, is_failed_start=is_failed_start)
     if delay_seconds > 0:
         return gone, (log,)
     started, start = _start(gone)

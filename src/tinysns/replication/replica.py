@@ -405,7 +405,9 @@ class Replica:
 
     def _log_elections(self) -> None:
         while self._unlogged:
-            log.info(self._unlogged.pop(0))
+            event = self._unlogged.pop(0)
+            is_failover = isinstance(event, Elected) and event.lost  # a planned handover loses no leader
+            log.info(event, extra={"journal_level": logging.WARNING if is_failover else logging.INFO})
 
     def _name(self, node: int) -> str:
         """Return the name of a member, or its node id if the settings do not list it yet; empty for 0."""

@@ -22,8 +22,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tinysns.domain.problems import Code, Problem, problem
-from tinysns.runtime import systemd
+from tinysns.runtime import journal, systemd
 from tinysns.runtime.errors import CannotStart
+from tinysns.runtime.journal import Priority
 
 EXIT_USAGE = 2
 QUICK_RESTARTS = 5  # more than one, because the next processes may be killed while they start
@@ -44,7 +45,7 @@ def cannot_start(name: str, why: CannotStart) -> int:
     if folder := os.environ.get(UNIT_VARIABLE) or os.environ.get(MASTER_VARIABLE):
         _write(_data(Path(folder), name), json.dumps({"text": str(why), "problem": asdict(why.problem)}))
         _write(_failure(Path(folder), name), str(why))
-    print(f"{name}: {why}", file=sys.stderr, flush=True)
+    journal.write(Priority.ERROR, f"{name}: {why}")
     systemd.notify(f"STATUS={why}")
     return EXIT_USAGE
 

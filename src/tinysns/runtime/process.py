@@ -19,7 +19,7 @@ from pathlib import Path
 
 import uvloop
 
-from tinysns.runtime import garbage, systemd
+from tinysns.runtime import garbage, journal, systemd
 from tinysns.runtime.access import no_access
 from tinysns.runtime.errors import CannotStart as CannotStart
 from tinysns.runtime.failed_starts import cannot_start
@@ -105,9 +105,14 @@ def _record_files(name: str) -> None:
 
 
 def set_up_logging(name: str) -> None:
-    """Log one line for each event to standard error, which is the journal. The journal adds the time."""
+    """Log one line for each event to standard error. On a host that is the journal, which adds the time."""
+    handler: logging.Handler = logging.StreamHandler(sys.stderr)
+    if journal.is_standard_error():
+        handler = _JournalHandler()
+        journal.capture_tracebacks()
+        logging.captureWarnings(True)
     logging.basicConfig(
-        stream=sys.stderr,
+        handlers=[handler],
         level=os.environ.get("TINYSNS_LOG", "INFO"),
         format=f"%(levelname)s {name} %(name)s: %(message)s",
     )
@@ -115,6 +120,21 @@ def set_up_logging(name: str) -> None:
     grpc_log = logging.getLogger("grpc._cython.cygrpc")
     grpc_log.addFilter(_is_not_a_failed_send)  # first, so that such lines do not use up the limit
     grpc_log.addFilter(LogLimit(grpc_log))
+
+
+class _JournalHandler(logging.Handler):
+    """Derives the priority from the level, or from `extra={"journal_level": ...}`.
+
+    That key is for lines that `journalctl -p` must find, but that `sns why` and `sns logs` must not flag.
+    """
+
+    def emit(self, record: logging.LogRecord) -> None:
+        level = logging.getLevelName(getattr(record, "journal_level", record.levelno))
+        try:
+            text = self.format(logging.makeLogRecord(vars(record) | {"levelname": level}))
+            journal.write(journal.Priority[level], text)
+        except Exception:  # as in StreamHandler: logging must not fail its caller
+            self.handleError(record)
 
 
 def _is_not_a_failed_send(record: logging.LogRecord) -> bool:

@@ -15,12 +15,13 @@ import contextlib
 import os
 import select
 import signal
-import sys
 import time
 import tomllib
 from pathlib import Path
 
 from tinysns.domain.back_off import OPERATOR_BACK_OFF_SECONDS, USAGE_STATUS
+from tinysns.runtime import journal
+from tinysns.runtime.journal import Priority
 from tinysns.runtime.pidfd import send_signal
 from tinysns.runtime.pidlock import Claim, HolderUnknown, claim_or_find
 
@@ -95,7 +96,7 @@ def _log_slave_exit(runtime: Path) -> None:
         signal="" if exited else f"SIG{status}",
         why=failed_starts.reason(runtime, "slave").text if status == str(USAGE_STATUS) else "",
     )
-    print(f"WARNING slave {__name__}: {ended}", file=sys.stderr)  # the journal keeps it after a reboot
+    journal.write(Priority.WARNING, f"WARNING slave {__name__}: {ended}")  # the journal keeps it after a reboot
     with contextlib.suppress(OSError):  # no runtime folder: there is no recent log
         recent_log.write(runtime, recent_log.Entry(time.time(), "slave", os.getpid(), "WARNING", str(ended)))
 
@@ -109,11 +110,11 @@ def _end(runtime: Path, stop_seconds: float) -> int:
     try:
         holder = claim_or_find(runtime / LOCK_NAME, FIND_SECONDS)
     except HolderUnknown as e:
-        print(e, file=sys.stderr)
+        journal.write(Priority.ERROR, str(e))
         return 0
     if isinstance(holder, Claim):  # no master runs
         return 0
-    print(f"the slave is gone; stopping its master, pid {holder.pid}", file=sys.stderr)
+    journal.write(Priority.INFO, f"the slave is gone; stopping its master, pid {holder.pid}")
     for number, seconds in ((signal.SIGTERM, stop_seconds), (signal.SIGKILL, _KILL_SECONDS)):
         try:
             send_signal(holder.pidfd, number)
@@ -121,5 +122,5 @@ def _end(runtime: Path, stop_seconds: float) -> int:
             return 0
         if select.select([holder.pidfd], [], [], seconds)[0]:
             return 0
-    print(f"the master, pid {holder.pid}, survived SIGKILL: it ends when its disk responds", file=sys.stderr)
+    journal.write(Priority.ERROR, f"the master, pid {holder.pid}, survived SIGKILL: it ends when its disk responds")
     return 1

@@ -45,6 +45,7 @@ class Watcher:
         self._child: child.Child | None = None
         self._last_report = (0, Reason())  # the pid and the problem of the last heartbeat; pid 0: of a failed start
         self._timer: asyncio.TimerHandle | None = None
+        self._status = ""
 
     def tick(self) -> None:
         """Do what is due. The first tick adopts the running master, or starts one."""
@@ -62,6 +63,7 @@ class Watcher:
         is_next_try = self._last_report[0] == 0 and self._last_report[1].text and beat.cause.code == Code.STARTING
         if beat.pid == self.watch.pid and not is_next_try:
             self._last_report = (beat.pid, reported)
+            self._show_status()
 
     @property
     def reason(self) -> Reason:
@@ -80,13 +82,19 @@ class Watcher:
         return max(0.0, self.watch.next_start_at - time.monotonic())
 
     def _feed(self, event: rules.Event) -> None:
-        state = self.watch.state
         self.watch, actions = rules.step(self._limits, self.watch, event)
         for action in actions:
             self._do(action)
-        if self.watch.state != state:
-            systemd.notify(f"STATUS=master: {self.watch.state}")
+        self._show_status()
         self._arm()
+
+    def _show_status(self) -> None:
+        """Show the master's state and its problem in `systemctl status`, where no later log line pushes them out."""
+        problem = "" if self.reason.problem and self.reason.problem.code == Code.STARTING else self.reason.text
+        status = " ".join(f"master: {self.watch.state}{f'; {problem}' if problem else ''}".split())
+        if status != self._status:
+            self._status = status
+            systemd.notify(f"STATUS={status}")
 
     def _arm(self) -> None:
         if self._timer is not None:
@@ -105,7 +113,8 @@ class Watcher:
             case rules.Kill():
                 self._signal(signal.SIGKILL)
             case rules.Log():
-                log.log(logging.WARNING if action.bad else logging.INFO, action.what)
+                level = logging.WARNING if action.bad else logging.INFO
+                log.log(level, action.what, extra={"journal_level": _journal_level(action)})
             case rules.Finish():
                 self.finished.set()
 
@@ -137,3 +146,10 @@ class Watcher:
         self._last_report = 0, reason
         ended = structs.replace(ended, why=reason.text)
         self._feed(rules.Exited(time.monotonic(), ended))
+
+
+def _journal_level(line: rules.Log) -> int:
+    """`journalctl -p err` shows why a master cannot start, and `-p warning` a kill together with the restart."""
+    if line.is_failed_start:
+        return logging.ERROR
+    return logging.WARNING if line.bad or line.is_recovery else logging.INFO
