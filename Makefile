@@ -14,6 +14,9 @@ window_options = $(if $(call is_set,WINDOWS),--windows $(WINDOWS)) \
   $(if $(call is_set,WINDOW_SECONDS),--window-seconds $(WINDOW_SECONDS))
 list_targets = awk -F':.*\#\# ' '/^\#\#@ / {print substr($$0, 5)} /^[a-z-]+:.*\#\# / {printf "  make %-14s %s\n", $$1, $$2}'
 
+# Targets that promise the lab use it even if ansible.cfg names other hosts.
+chaos chaos-hour: export ANSIBLE_INVENTORY ?= inventory/lab.yml
+
 # Ansible needs a UTF-8 locale that is installed.
 ifneq ($(shell locale charmap 2>&1),UTF-8)
 export LC_ALL := C.UTF-8

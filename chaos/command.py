@@ -1,6 +1,7 @@
 """What the command lines of this package share: the option for the inventory, output, and errors without tracebacks."""
 
 import contextlib
+import os
 import signal
 import sys
 from collections.abc import Callable
@@ -11,6 +12,7 @@ import click
 from rich.console import Console
 
 from chaos.errors import CannotRun, cannot_write
+from chaos.hosts.default_inventory import LAB_INVENTORY
 from chaos.hosts.remotes import RemoteError
 from tinysns.client import SnsError
 from tinysns.runtime import stdio
@@ -18,22 +20,36 @@ from tinysns.runtime.errors import CannotStart
 
 COULD_NOT_RUN = 4  # differs from the exit status of every verdict
 
-inventory_option = click.option(
-    "-i",
-    "--inventory",
-    type=click.Path(path_type=Path),
-    default=Path("inventory/lab.yml"),
-    envvar="ANSIBLE_INVENTORY",
-    show_default=True,
-    show_envvar=True,
-    help="Read the hosts from this Ansible inventory.",
-)
+
+class LocalPath(click.Path):
+    """A path in which `~` and `$NAME` are expanded as in playbooks. A shell leaves the `~` in `--output=~/runs`."""
+
+    def __init__(self, **checks: Any) -> None:
+        super().__init__(path_type=Path, **checks)
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        return super().convert(os.path.expanduser(os.path.expandvars(value)), param, ctx)
+
+
+def inventory_option(shown_default: bool | str = True) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    return click.option(
+        "-i",
+        "--inventory",
+        type=LocalPath(),
+        default=LAB_INVENTORY,
+        envvar="ANSIBLE_INVENTORY",
+        show_default=shown_default,
+        show_envvar=True,
+        help="Read the hosts from this Ansible inventory.",
+    )
+
+
 local_option = click.option("--local", is_flag=True, help="Use the running playground instead of an inventory.")
 
 
 def output_option(default: str, help: str, **checks: Any) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """Return the option --output. `checks`: those of click.Path."""
-    path = click.Path(path_type=Path, **checks)
+    path = LocalPath(**checks)
     return click.option("-o", "--output", type=path, default=Path(default), show_default=True, help=help)
 
 

@@ -23,7 +23,7 @@ LOST = 1
 
 
 @click.command()
-@inventory_option
+@inventory_option()
 @click.option("--loopback", is_flag=True, help="Start a cluster on 127.0.0.1 instead of using an inventory.")
 @click.option("--against", metavar="COMMIT", help="Build this commit, and compare it with your checkout.")
 @click.option("--only", type=click.Choice(NAMES), multiple=True, help="Run only this benchmark. Repeatable.")

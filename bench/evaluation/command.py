@@ -23,7 +23,7 @@ _WINDOW_SECONDS = 6.0  # in shorter ones, the restarts leave two slow cores too 
 
 
 @click.command()
-@inventory_option
+@inventory_option()
 @local_option
 @click.option("--kills", type=click.IntRange(1), default=5, show_default=True, help="Kill each target this often.")
 @output_option(str(RECORDS), "Write the page, its picture and its measures to this folder.", file_okay=False)

@@ -73,7 +73,7 @@ def _result_options(command: Callable[..., None]) -> Callable[..., None]:
 )
 @click.option("--again", is_flag=True, help=f"Write all results in {KEPT} again, without measuring.")
 @_result_options
-@inventory_option
+@inventory_option()
 @click.option("-o", "--output", type=click.Path(dir_okay=False, path_type=Path), help="Copy docs/figures.md here.")
 def command(only: tuple[str, ...], again: bool, inventory: Path, output: Path | None, **paths: _OptionValue) -> None:
     """Measure the figures in the docs, and rewrite their blocks in the pages. Run it as root on an idle machine.

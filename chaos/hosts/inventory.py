@@ -227,10 +227,6 @@ def _not_evaluated(host: str, names: list[str], output: str) -> str:
     ]
     if names[1:]:
         sentences.append(f"Also correct {', '.join(names[1:])}.")
-    if "service_ip" in names:
-        sentences.append(
-            "A cluster that was deployed with this service_ip listens on ansible_host: delete the setting."
-        )
     return " ".join(sentences)
 
 

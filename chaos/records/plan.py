@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import math
 import random
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
@@ -11,6 +12,7 @@ import msgspec
 
 from chaos.errors import CannotRun
 from chaos.records.kinds import fault_name, stored_kind, stored_target
+from tinysns.runtime.text_files import read_text
 
 # Every second one is a kill of the leader, because clients notice that most.
 KILLS = tuple(("kill", target) for target in ("available", "standby", "available", "slave", "available", "router"))
@@ -71,8 +73,9 @@ def make_rounds(seed: int, rounds: int, window_seconds: float, faults: Sequence[
 def read_plan(path: Path) -> Plan:
     """Read a plan.json, or the plan in the report.json of an earlier run. Raises CannotRun."""
     try:
-        found = json.loads(path.read_text())
+        found = json.loads(read_text(path))
         plan = msgspec.convert(found.get("plan", found), Plan)
+        _check_numbers(plan)
         steps = (replace(step, kind=stored_kind(step.kind), target=stored_target(step.target)) for step in plan.steps)
         budgets_ms = {stored_kind(kind): ms for kind, ms in plan.budgets_ms.items()}
         return replace(plan, steps=tuple(steps), budgets_ms=budgets_ms)
@@ -80,3 +83,12 @@ def read_plan(path: Path) -> Plan:
         raise CannotRun(f"cannot read the plan {path}: {e.strerror}") from e
     except (ValueError, AttributeError) as e:
         raise CannotRun(f"{path} is not a plan: {e}; use the plan.json or report.json of an earlier run") from e
+
+
+def _check_numbers(plan: Plan) -> None:
+    """Raise ValueError for a number that no run can use. Python's JSON parser accepts NaN and Infinity."""
+    numbers = [("window_seconds", plan.window_seconds), *(("budgets_ms", ms) for ms in plan.budgets_ms.values())]
+    numbers += [(name, getattr(step, name)) for step in plan.steps for name in ("offset", "choice", "lasts")]
+    for name, number in numbers:
+        if not math.isfinite(number) or number < 0:
+            raise ValueError(f"{name} is {number}, but must be a finite number, 0 or more")

@@ -12,6 +12,7 @@ from chaos.errors import CannotRun
 from chaos.measures.bootstrap import Difference, Trend, difference
 from chaos.records.kinds import fault_name
 from chaos.report.json import VERSION
+from tinysns.runtime.text_files import read_text
 
 _RATE, _BASELINE = "posts/s", "baseline, ms"
 _STYLE = {Trend.BETTER: "green", Trend.WORSE: "red", Trend.NOISE: "", Trend.TOO_FEW: "dim"}
@@ -23,7 +24,7 @@ def read_report(path: Path) -> Report:
     """Read the report.json of a run directory, or a report.json itself. Raises CannotRun."""
     file = path / "report.json" if path.is_dir() else path
     try:
-        found = json.loads(file.read_text())
+        found = json.loads(read_text(file))
     except (OSError, ValueError) as e:
         raise CannotRun(f"{file} cannot be read ({e}); `sns-chaos report {path}` makes it") from e
     if not isinstance(found, dict) or found.get("version") != VERSION:

@@ -15,6 +15,8 @@ from chaos.traffic.course_clients import StoppedFollower
 from chaos.traffic.helpers import Helper
 from chaos.traffic.processes import Traffic
 
+_DISCONNECTED = "found itself disconnected, as a fault of its router allows; the verdict checks that there was one"
+
 
 class Suspension:
     """The stopped follower of a run. If its timeline ends, another follower tries the next router."""
@@ -53,7 +55,7 @@ class Suspension:
         seen = self._history()
         if seen.caught_up:
             self._untried.clear()
-        result = f"read all {len(seen.received):,} posts" if seen.caught_up else "lost its timeline"
+        result = f"read all {len(seen.received):,} posts" if seen.caught_up else _DISCONNECTED
         self._on_progress(f"a follower was stopped for {seconds:.0f} s, and then {result}")
 
     def _history(self) -> StoppedFollowerHistory:

@@ -47,7 +47,21 @@ def test_a_plan_may_call_its_target_leader(tmp_path: Path) -> None:
     assert read_plan(tmp_path / "plan.json") == plan
 
 
-@pytest.mark.parametrize("content", ["", "[]", '{"steps": 3}', '{"seed": 1, "window_seconds": 1, "steps": [{}]}'])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_plan_is_read_as_editors_save_it(tmp_path: Path, encoding: str) -> None:
+    plan = make_plan(5, 4, 2.5)
+    (tmp_path / "plan.json").write_text(plan.to_json(), encoding, newline="\r\n")
+    assert read_plan(tmp_path / "plan.json") == plan
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        *("", "[]", '{"steps": 3}', '{"seed": 1, "window_seconds": 1, "steps": [{}]}'),
+        *(make_plan(5, 1, seconds).to_json() for seconds in (float("nan"), float("inf"), -1)),
+        make_plan(5, 1, 2).to_json().replace("0.25", "NaN"),
+    ],
+)
 def test_an_invalid_plan_is_refused_in_one_sentence(tmp_path: Path, content: str) -> None:
     (tmp_path / "plan.json").write_text(content)
     with pytest.raises(CannotRun, match="is not a plan"):
