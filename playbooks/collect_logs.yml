@@ -3,14 +3,14 @@
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
   vars:
-    invocation_playbook: collect_logs
+    invocation_uses: [collect_logs_folder, collect_logs_since]
 
 - name: Collect the journals
   hosts: tinysns_hosts
   gather_facts: false
   become: true
   vars:
-    collect_logs_path: "{{ collect_logs_folder | default(cluster_home ~ '/build/logs') | realpath }}"
+    collect_logs_path: "{{ collect_logs_folder | default(cluster_home ~ '/build/logs') | tinysns.cluster.local_path }}"
   tasks:
     - name: Check root access
       tinysns.cluster.check_root: {}

@@ -4,7 +4,9 @@
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
   vars:
-    invocation_playbook: destroy
+    invocation_uses:
+      [destroy_confirm, pki_folder, release_root, tinysns_config, tinysns_data, tinysns_python, tinysns_runtime,
+       tinysns_user]
 
 - name: Check the settings
   hosts: tinysns_hosts

@@ -1,6 +1,8 @@
 # Checks the inventory, the settings and the hosts, and changes nothing.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
+  vars:
+    invocation_is_preflight: true
 
 - name: Check the inventory and the settings
   hosts: tinysns_hosts
@@ -11,7 +13,7 @@
     - name: Check the inventory
       ansible.builtin.import_role:
         name: tinysns.cluster.cluster
-        tasks_from: inventory.yml
+        tasks_from: check.yml
 
 - name: Lock the service
   ansible.builtin.import_playbook: parts/take_lock.yml

@@ -3,6 +3,8 @@
 # If it is interrupted, run it again. To delete data that cannot be used, add -e replace_discard=yes.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
+  vars:
+    invocation_uses: [replace_host]
 
 - name: Check replace_host
   hosts: tinysns_hosts

@@ -4,7 +4,7 @@
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
   vars:
-    invocation_playbook: restore
+    invocation_uses: [restore_from, restore_replaces, backup_room, tinysns_config, verify_seconds]
 
 - name: Lock the service
   ansible.builtin.import_playbook: parts/take_lock.yml
@@ -18,7 +18,7 @@
   any_errors_fatal: true
   max_fail_percentage: 0
   vars:
-    restore_path: "{{ restore_from | default('') | realpath }}"
+    restore_path: "{{ restore_from | default('') | tinysns.cluster.local_path }}"
     restore_planned: "{{ restore_held.plan.cluster_id | default('') == restore_plan.cluster_id }}"
     restore_all_held: "{{ ansible_play_hosts | map('extract', hostvars, 'restore_held') }}"
     restore_left: "{{ restore_all_held | tinysns.cluster.interrupted_restores(restore_file.stat.checksum) }}"

@@ -5,7 +5,7 @@
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
   vars:
-    invocation_playbook: rotate_certificates
+    invocation_uses: [rotate_until]
 
 - name: Check that certificates can be rotated
   hosts: masters

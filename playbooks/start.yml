@@ -1,6 +1,8 @@
 # Starts stopped processes with the installed settings, and waits until the service answers.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
+  vars:
+    invocation_uses: [verify_seconds]
 
 - name: Lock the service
   ansible.builtin.import_playbook: parts/take_lock.yml

@@ -2,6 +2,8 @@
 # A reader that is down or behind causes only a warning.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
+  vars:
+    invocation_uses: [verify_seconds]
 
 - name: Verify, and give up after verify_seconds
   ansible.builtin.import_playbook: parts/wait_until_healthy.yml

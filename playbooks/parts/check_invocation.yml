@@ -2,6 +2,9 @@
 # Other hosts that remove_hosts names get the group `tinysns_removed`.
 # If another playbook imports ours, --tags and --limit may select only its plays. The groups then stay empty, and all
 # our plays are skipped. It connects to no host. A part of every playbook that you run.
+#
+# A playbook requires only the settings that it reads, so that a mistake in another one cannot block it in an incident.
+# It lists them in `invocation_uses`. preflight.yml sets `invocation_is_preflight`, which requires all of the roles'.
 - name: Check how Ansible was started
   # With --limit and no inventory, not even localhost matches, and no task could report the problem.
   hosts: "{{ 'localhost:all' if groups['all'] or ansible_limit is not defined else undef(invocation_no_cluster) }}"
@@ -51,3 +54,48 @@
 
     - name: Complete the inventory  # the lookup checks the version of Ansible, and finds the collection
       ansible.builtin.import_tasks: "{{ lookup('with_this_collection', 'tasks/complete_inventory.yml') }}"
+
+- name: Check the variables of this playbook
+  hosts: tinysns_hosts
+  gather_facts: false
+  any_errors_fatal: true
+  max_fail_percentage: 0
+  tasks:
+    - name: Evaluate the settings
+      tinysns.cluster.evaluate_settings:
+        uses: "{{ invocation_uses | default([]) }}"
+        is_preflight: "{{ invocation_is_preflight is defined }}"
+      register: invocation_evaluated
+      when: invocation_uses is defined or invocation_is_preflight is defined
+
+    - name: Warn about ignored settings, misspelled names and misplaced files
+      ansible.builtin.debug:
+        msg: "Warning: {{ item }}"
+      loop: >-
+        {{ query('tinysns.cluster.importers') | map(attribute='warnings') | flatten
+           + hostvars | tinysns.cluster.warnings(groups, query('ansible.builtin.varnames', '.'))
+           + invocation_evaluated.notes | default([]) }}
+      loop_control:
+        label: "{{ item.split() | first }}"
+      run_once: true
+
+    - name: Require valid variables
+      ansible.builtin.assert:
+        that: invocation_problems == []
+        fail_msg: "{{ invocation_problems | join('\n') }}"
+        quiet: true
+      run_once: true
+      vars:
+        invocation_problems: "{{ hostvars | tinysns.cluster.problems(groups, 'invocation') }}"
+
+    - name: Set the Python of the hosts, and fill in an empty service_ip
+      ansible.builtin.add_host:
+        name: "{{ item }}"
+        ansible_python_interpreter: >-
+          {{ hostvars[item].ansible_python_interpreter
+             | default(hostvars[item].tinysns_python | default('/usr/bin/python3', true)) }}
+        service_ip: >-
+          {{ hostvars[item].service_ip or hostvars[item].ansible_host | default(item)
+             if invocation_is_preflight is defined else omit }}
+      loop: "{{ groups['tinysns_hosts'] + groups.get('tinysns_removed', []) }}"
+      changed_when: false

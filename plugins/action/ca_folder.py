@@ -14,6 +14,7 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
 from ..plugin_utils import own_names
+from ..plugin_utils.preflight import local_paths
 
 _RECORD = "inventories"
 _UNKNOWN = "(unknown)"
@@ -29,7 +30,7 @@ class ActionModule(ActionBase):
         state = "found" if self._task.check_mode else arguments["state"]
         owner = CaOwner(set(map(Path, arguments["inventory_files"])), set(map(Path, arguments["sources"])))
         try:
-            folder = owner.find(Path(arguments["folder"]), Path(arguments["root"]), arguments["trusted"])
+            folder = owner.find(local_paths.resolve(arguments["folder"]), Path(arguments["root"]), arguments["trusted"])
             if arguments["state"] == "found":
                 _require_marker(folder)
             if state in ("claimed", "exclusive"):

@@ -1,19 +1,22 @@
-"""The filters `problems` and `warnings`, which pass Ansible's variables to plugin_utils/preflight."""
+"""The filters `problems`, `warnings` and `local_path`, which pass Ansible's variables to plugin_utils/preflight."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
 from ..plugin_utils import preflight
 from ..plugin_utils.members.variables import names
-from ..plugin_utils.preflight import access
+from ..plugin_utils.preflight import access, local_paths
 
 HostVars = Mapping[str, Mapping[str, Any]]
 
 
 def problems(hostvars: HostVars, groups: Mapping[str, list[str]], purpose: str = "deploy", ca: str = "") -> list[str]:
     hosts = _hosts(groups)
-    given = {host: _settings(host, hostvars[host]) for host in hosts}
+    if purpose == "invocation":
+        return _invocation_problems(hostvars, hosts)
+    used = preflight.settings.OF_DESTROY if purpose == "destroy" else preflight.settings.specifications()
+    given = {host: _settings(host, hostvars[host], used) for host in hosts}
     facts = {host: hostvars[host]["cluster_seen"] for host in hosts if "cluster_seen" in hostvars[host]}
     if purpose == "destroy":
         return preflight.destroy_problems(given, facts)
@@ -22,20 +25,32 @@ def problems(hostvars: HostVars, groups: Mapping[str, list[str]], purpose: str =
     return preflight.deploy_problems(groups, given, facts, inaccessible, replaced, Path(ca) if ca else None)
 
 
-def warnings(hostvars: HostVars, groups: Mapping[str, list[str]]) -> list[str]:
-    return preflight.settings.warnings({name for host in _hosts(groups) for name in hostvars[host]})
+def warnings(hostvars: HostVars, groups: Mapping[str, list[str]], of_play: Iterable[str] = ()) -> list[str]:
+    return preflight.settings.warnings({*of_play, *(name for host in _hosts(groups) for name in hostvars[host])})
+
+
+def local_path(path: object) -> str:
+    return str(local_paths.resolve(path).resolve())
+
+
+def _invocation_problems(hostvars: HostVars, hosts: list[str]) -> list[str]:
+    """Merge the results of the action `evaluate_settings`."""
+    found: dict[str, list[str]] = {}
+    for host in hosts:
+        found |= hostvars[host].get("invocation_evaluated", {}).get("problems", {})
+    return preflight.settings.with_hosts({host: dict.fromkeys(found[host]) for host in found}, of_all=hosts)
 
 
 def _hosts(groups: Mapping[str, list[str]]) -> list[str]:
     return list(dict.fromkeys(host for group in ("router", "masters", "readers") for host in groups.get(group, ())))
 
 
-def _settings(host: str, variables: Mapping[str, Any]) -> dict[str, object]:
+def _settings(host: str, variables: Mapping[str, Any], used: Iterable[str]) -> dict[str, object]:
     """Return the settings that were set. Other variables are not evaluated: they may need facts that we lack."""
-    given = {name: variables[name] for name in preflight.settings.specifications() if name in variables}
+    given = {name: variables[name] for name in used if name in variables and name not in local_paths.SETTINGS}
     return {"service_ip": variables.get("ansible_host", host)} | given
 
 
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., object]]:
-        return {"problems": problems, "warnings": warnings}
+        return {"local_path": local_path, "problems": problems, "warnings": warnings}

@@ -6,7 +6,7 @@ DOCUMENTATION:
   options:
     _input: {description: The variable C(hostvars). Inspected hosts have C(cluster_seen)., type: dict}
     groups: {description: The variable C(groups)., type: dict}
-    purpose: {description: The playbook that asks., choices: [deploy, destroy], default: deploy}
+    purpose: {description: The playbook that asks., choices: [deploy, destroy, invocation], default: deploy}
     ca: {description: The folder of the certificate authority once it is known., type: path}
 
 RETURN:

@@ -73,8 +73,10 @@ class StandIns:
     is_outdated: bool = False  # all processes need a restart
     settings: dict[str, object] = field(default_factory=dict)  # variables of the inventory
 
-    def run(self, playbook: str, *arguments: str, loss: dict[str, str] | None = None) -> Run:
-        """Run the playbook once. Only `lose_before_each_play` passes `loss`."""
+    def run(
+        self, playbook: str, *arguments: str, loss: dict[str, str] | None = None, current: Path = REPOSITORY
+    ) -> Run:
+        """Run the playbook once, in the directory `current`. Only `lose_before_each_play` passes `loss`."""
         folder = self.folder / "run"
         folder.mkdir()
         (folder / "world.json").write_text(json.dumps(self._world() | {"loss": loss}))
@@ -91,7 +93,9 @@ class StandIns:
         variables = {f"ANSIBLE_{kind.upper()}_PLUGINS": str(PLUGINS / kind) for kind in ("callback", "connection")}
         variables |= {"STAND_IN_FOLDER": str(folder), "ANSIBLE_LOCAL_TEMP": str(self.folder / "temporary")}
         variables["ANSIBLE_REMOTE_TMP"] = str(self.folder / "modules")  # for localhost, whose user may have no home
-        return Run.read(play(str(REPOSITORY / playbook), *words, environment=os.environ | variables), folder)
+        variables["ANSIBLE_CONFIG"] = str(REPOSITORY / "ansible.cfg")
+        outcome = play(str(REPOSITORY / playbook), *words, folder=current, environment=os.environ | variables)
+        return Run.read(outcome, folder)
 
     def lose_before_each_play(self, machine: str, playbook: str, *arguments: str, until: str) -> dict[str, Run]:
         """Return a run for each play, in which the machine is unreachable from that play on.
@@ -132,6 +136,7 @@ class StandIns:
         status = {"leader": "h1", "masters": [{"name": name, "serving": True} | self.levels for name in nodes]}
         restore_look = {"state": "founded", "cluster_id": "c1", "users": self.users, "applied_index": 9, "plan": None}
         answers = {
+            "sns status": "all processes are up",
             "sns status --json": status | {"backup_routers": [*nodes]},
             "sns restore look": restore_look | {"data": "/data"},
             "cat /run/tinysns-probe.json": {"failure": "", "longest_pause_ms": 0},

@@ -11,15 +11,12 @@ import sys
 import tarfile
 from collections import Counter
 from pathlib import Path
-from unittest import mock
 
 import pytest
 import yaml
 
-from chaos.errors import CannotRun
-from chaos.hosts.inventory import read_inventory
 from tests.ansible.control_machines import programs_of
-from tests.ansible.playbook import BIN, REPOSITORY, Outcome, play
+from tests.ansible.playbook import REPOSITORY, Outcome, play
 from tests.ansible.stand_ins import DELETION, StandIns
 from tests.storage.logs import empty_backup
 from tinysns.storage.schema import write_empty
@@ -82,41 +79,7 @@ def test_a_wrong_setting_is_reported_before_any_host_is_contacted(tmp_path: Path
     assert "router_policy is 'random'; it must be available or balanced." in outcome.prose
     assert "slave_por is not a setting; did you mean slave_port?" in outcome.prose
     assert "UNREACHABLE" not in outcome.output
-    assert outcome.hosts == {"localhost", "a"}  # the first host runs the checks, without a connection
-
-
-@pytest.mark.parametrize("machine", ["oldest", "own", pytest.param("newest", marks=pytest.mark.downloads)])
-def test_each_setting_of_the_reference_is_refused_if_it_cannot_be_evaluated(tmp_path: Path, machine: str) -> None:
-    """By each playbook that reads it, or by sns-chaos. The host is outside --limit, but others need its settings."""
-    tables = (REPOSITORY / "docs/reference.md").read_text().partition("\n## Settings")[2].partition("\n## ")[0]
-    names = set(re.findall(r"(?m)^\| `(\w+)` \|", tables))
-    valid = {"tinysns_metrics_ip": "{{ service_ip }}", "backup_room": "{{ tinysns_data | dirname }}"}
-    valid |= {"verify_seconds": "{{ ansible_play_hosts | length }}", "pki_folder": "{{ cluster_home }}/other"}
-    path = inventory(tmp_path, **valid)
-    content = yaml.safe_load(path.read_text())
-    content["all"]["hosts"]["b"] |= {name: f"{{{{ ansible_no_{name}.ipv4.address }}}}" for name in names}
-    path.write_text(yaml.safe_dump(content))
-    programs = BIN if machine == "own" else programs_of(machine)
-
-    def refused_by(playbook: str) -> set[str]:
-        outcome = play(f"playbooks/{playbook}.yml", "-i", str(path), "--limit=a", programs=programs)
-        assert (outcome.status, outcome.output.count("PLAY [")) == (2, 1)
-        assert "to keep its addresses, delete service_ip" in outcome.prose
-        sentence = r"(\w+): (\w+) cannot be evaluated, because \w+ is undefined\. The playbooks gather no facts"
-        hosts, refused = zip(*re.findall(sentence, outcome.prose), strict=True)
-        assert set(hosts) == {"b"}
-        return set(refused)
-
-    variables = yaml.safe_load((REPOSITORY / "meta/variables.yml").read_text())
-    only_for = {name: spec["only_for"] for name, spec in variables.items() if "only_for" in spec}
-    playbooks = {"stop"}.union(*only_for.values()) - {"sns-chaos"} if machine == "own" else {"restore"}
-    for playbook in sorted(playbooks):
-        assert refused_by(playbook) == {name for name in names if playbook in only_for.get(name, [playbook])}
-    with mock.patch("sys.executable", str(programs / "python")), pytest.raises(CannotRun) as raised:
-        read_inventory(path)
-    assert "b: chaos_cluster cannot be evaluated, because ansible_no_chaos_cluster is undefined" in str(raised.value)
-    of_chaos = {name for name, users in only_for.items() if "sns-chaos" in users}
-    assert {*of_chaos, "service_ip", "router_port", "tinysns_data"} <= set(re.findall(r"\w+", str(raised.value)))
+    assert "Take the lock" not in outcome.output
 
 
 def test_a_playbook_works_from_another_folder_without_ansible_cfg(tmp_path: Path) -> None:

@@ -13,6 +13,7 @@ import pytest
 from tests.ansible import collection
 from tests.ansible.control_machines import programs_of
 from tests.ansible.playbook import play
+from tests.ansible.test_variables import NAMES, USED, from_facts
 from tests.lab import census, chaos_run
 from tests.lab.inventories import inventory, write
 from tests.lab.own_lab import Lab
@@ -40,8 +41,15 @@ def test_a_cluster_loses_no_post_in_its_whole_life(lab: Lab, tmp_path: Path, ste
         assert json.loads(service.on("h4", "sns members --json"))["voters"] == [1, 2, 3, 4]
 
         step("kill processes")
+        assert logged(service, "err") == []
         assert census.count_and_kill_the_leader(service.on, HOSTS, "tinysns") == 9
+        warnings = "\n".join(logged(service, "warning"))
+        assert [words for words in ("by SIGKILL", " leads in term ", "started a master") if words not in warnings] == []
+        assert "serving on" not in warnings
         chaos_run.passes(lab, hosts, tmp_path / "chaos", "kill:leader", "kill:slave", "kill:router")
+
+        step("break the settings of a master")
+        explain_a_failed_start(service)
 
         step("cut the power of all hosts")
         with service.load():  # more posts, so that some are on their way to the disks
@@ -58,11 +66,12 @@ def test_a_cluster_loses_no_post_in_its_whole_life(lab: Lab, tmp_path: Path, ste
         step("back up")
         acknowledged = load.traffic().acknowledged
         with load.undisturbed():
-            play("playbooks/backup.yml", "-i", hosts, "-e", f"backup_folder={tmp_path / 'backups'}").succeeded()
+            given = {"backup_folder": str(tmp_path / "my backups")} | from_facts(NAMES - USED["backup"])
+            play("playbooks/backup.yml", "-i", hosts, "-e", json.dumps(given)).succeeded()
         service.nothing_is_lost(load)
 
         step("lose all data, and restore it")
-        (backup,) = (tmp_path / "backups").iterdir()
+        (backup,) = (tmp_path / "my backups").iterdir()
         assert backup.stat().st_mode & 0o777 == 0o600
         restore(service, hosts, backup)
         for host in HOSTS:
@@ -81,6 +90,12 @@ def test_a_cluster_loses_no_post_in_its_whole_life(lab: Lab, tmp_path: Path, ste
         assert {service.on(host, left) for host in HOSTS} == {"/etc/systemd/system/tinysns-.service.d\n"}  # the lab's
 
 
+def logged(service: Service, priority: str) -> list[str]:
+    """Return the lines of all hosts with this priority or a higher one."""
+    command = f"sudo journalctl --quiet --unit='tinysns-*' --priority={priority} || true"
+    return [line for host in HOSTS for line in service.on(host, command).splitlines()]
+
+
 def deploy_with_the_collection(folder: Path) -> None:
     """From a user's folder, with the installed collection and a release file, and without cargo and ansible.cfg."""
     tools = folder / "tools"
@@ -92,6 +107,15 @@ def deploy_with_the_collection(folder: Path) -> None:
     (folder / "site.yml").write_text("- name: Deploy Tiny SNS\n  import_playbook: tinysns.cluster.deploy\n")
     environment = collection.environment() | {"PATH": str(tools), "ANSIBLE_TIMEOUT": "60"}
     play("site.yml", "-i", "hosts.yml", folder=folder, environment=environment).succeeded()
+
+
+def explain_a_failed_start(service: Service) -> None:
+    """To an administrator who knows only systemd's tools."""
+    service.as_root("h4", "sed -i '1i misspelled = 1' /etc/tinysns/master.toml", "pkill -KILL -x tinysns-master")
+    for command in ("journalctl --priority=err", f"systemctl show --property=StatusText {SLAVE}"):
+        service.on("h4", f"until sudo {command} | grep -q misspelled; do sleep 0.1; done")
+    service.as_root("h4", "sed -i 1d /etc/tinysns/master.toml")
+    service.healthy()
 
 
 def repair_a_release(service: Service, hosts: str) -> None:
@@ -117,7 +141,8 @@ def upgrade_and_roll_back(service: Service, load: Load, hosts: str, newer: Path)
 
 
 def restore(service: Service, hosts: str, backup: Path) -> None:
-    playbook = ("playbooks/restore.yml", "-i", hosts, "-e", f"restore_from={backup}")
+    given = {"restore_from": str(backup)} | from_facts(NAMES - USED["restore"])
+    playbook = ("playbooks/restore.yml", "-i", hosts, "-e", json.dumps(given))
     refused = play(*playbook)
     assert "-e restore_replaces=" in refused.prose
     assert (refused.status != 0, refused.changed) == (True, {})

@@ -22,7 +22,7 @@ def names(value: object) -> frozenset[str]:
 
 def removed_hosts(hostvars: HostVars, groups: Groups) -> list[str]:
     """Return the hosts in remove_hosts that the inventory has."""
-    named = _wish(hostvars, groups).remove if groups.get("masters") else ()
+    named = names(hostvars[groups["masters"][0]].get("remove_hosts")) if groups.get("masters") else ()
     return [name for name in groups["all"] if name in named]
 
 

@@ -1,5 +1,5 @@
 # For all roles: programs read the limits in a description, such as "(1024 to 65535)", and a test sets each `example`.
-# tasks/inventory.yml checks the settings of all roles once. This entry point is not called `main`, because Ansible
+# tasks/check.yml checks the settings of all roles once. This entry point is not called `main`, because Ansible
 # would then check it again for each role that depends on this one.
 argument_specs:
   settings:

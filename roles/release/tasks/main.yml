@@ -19,7 +19,7 @@
           rm -rf --one-file-system {{ cluster_unpacking }}
           mkdir {{ cluster_unpacking }}
           print_room {{ tinysns_config | quote }} {{ cluster_unpacking }}
-      register: release_room
+      register: release_space
       changed_when: false
 
     # On the disk of a master, the reserve must stay free, also while Ansible keeps the archive there.
@@ -31,7 +31,7 @@
           room, and run the same playbook again.
         quiet: true
       vars:
-        release_measured: "{{ release_room.stdout | regex_findall('room ([0-9]+ [0-9]+)') | last | split }}"
+        release_measured: "{{ release_space.stdout | regex_findall('room ([0-9]+ [0-9]+)') | last | split }}"
         release_free_mb: "{{ release_measured[0] }}"
         release_kept_mb: "{{ release_measured[1] }}"
         release_size_mb: "{{ 80 if cluster_seen.service_python.path else 240 }}"

@@ -8,7 +8,7 @@ release_builder:
   - -E
   - "{{ release_checkout }}/scripts/build_release"
 release_source: >-
-  {{ ['--from=' ~ release_file | expanduser | realpath,
+  {{ ['--from=' ~ release_file | tinysns.cluster.local_path,
       '--out=' ~ lookup('tinysns.cluster.temporary_folder')] if release_file else [] }}
 
 # The output of scripts/build_release for this host's Python and machine type.

@@ -1,0 +1,45 @@
+"""The one rule for paths on the control machine.
+
+`~` and `$NAME` are expanded as a shell would, a relative path starts in the current directory, and spaces are allowed.
+Releases up to 0.7.0 expanded neither, so they could leave backups in a directory whose name is `~` or `$HOME`.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+SETTINGS = ("backup_folder", "collect_logs_folder", "pki_folder", "release_file", "restore_from")
+_SAVED_FILES = {"backups": "????????T??????Z*", "logs": "all.log"}
+
+
+def resolve(path: object) -> Path:
+    """Return the absolute path. Symbolic links stay, because a CA folder is recognized by its name."""
+    return Path(os.path.expanduser(os.path.expandvars(str(path)))).absolute()
+
+
+def problem(name: str, value: object) -> str:
+    """Return "", or why the value is no path."""
+    if isinstance(value, (bool, list, dict)) or value == "":
+        return f"{name} is '{value}'; it must be a path on this machine."
+    if (start := os.path.expanduser(os.path.expandvars(str(value))).partition("/")[0]).startswith(("~", "$")):
+        return f"{name} is '{value}', but this machine does not know {start}; write the full path."
+    return ""
+
+
+def stray_files(places: Iterable[Path], in_use: Iterable[Path]) -> Iterator[str]:
+    """Yield a sentence for each directory in `places` that has our files because its name was not expanded.
+
+    A sentence has only full paths, because `rm -r ~` would delete the home directory.
+    """
+    used = {path.resolve() for path in in_use}
+    for stray in sorted({path for place in places for path in place.resolve().glob("[~$]*") if not path.is_symlink()}):
+        for kind, pattern in _SAVED_FILES.items():
+            for folder in sorted({file.parent for file in stray.rglob(pattern)} - used):
+                yield (
+                    f"An earlier release has saved {kind} in {shlex.quote(str(folder))} by mistake. Move them out,"
+                    f" and then remove {shlex.quote(str(stray))} by this full path: its last part alone means another"
+                    " directory to a shell."
+                )
