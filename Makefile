@@ -7,12 +7,13 @@ export ANSIBLE_CONFIG := $(CURDIR)/ansible.cfg
 WINDOWS ?= 12
 WINDOW_SECONDS ?= 8
 SEEDS ?= 0..2000
+LONG_PARTS := $(addprefix test-long-,local install laptop deploy faults)
 RUST := --manifest-path native/Cargo.toml
 # The defaults above are for the demos. Chaos runs get only the values that you set.
 is_set = $(filter-out file,$(origin $(1)))
 window_options = $(if $(call is_set,WINDOWS),--windows $(WINDOWS)) \
   $(if $(call is_set,WINDOW_SECONDS),--window-seconds $(WINDOW_SECONDS))
-list_targets = awk -F':.*\#\# ' '/^\#\#@ / {print substr($$0, 5)} /^[a-z-]+:.*\#\# / {printf "  make %-14s %s\n", $$1, $$2}'
+list_targets = awk -F':.*\#\# ' '/^\#\#@ / {print substr($$0, 5)} /^[a-z-]+:.*\#\# / {printf "  make %-17s %s\n", $$1, $$2}'
 
 # Targets that promise the lab use it even if ansible.cfg names other hosts.
 chaos chaos-hour: export ANSIBLE_INVENTORY ?= inventory/lab.yml
@@ -31,7 +32,7 @@ endif
 .PHONY: help help-all play web demo demo-three test test-long test-local test-quick sim fuzz mutants setup setup-chaos \
   setup-lab setup-test lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench \
   bench-loopback bench-mix bench-crowd bench-scale bench-slow bench-peers setup-peers test-old-hosts animation lint \
-  format clean
+  format clean $(LONG_PARTS)
 
 ##@ Try it
 
@@ -73,7 +74,7 @@ test:  ## run the main tests, on any Linux and without root: also real kills, a 
 	@scripts/setup main
 	scripts/run_tests main
 
-test-long: setup-test  ## run the tests that `make test` and .ci/run leave out (Debian, root)
+test-long: setup-test  ## run the tests that `make test` and .ci/run leave out, for hours (Debian, root)
 	scripts/run_tests long
 
 lint: setup-test  ## run all linters
@@ -115,6 +116,14 @@ deploy-profile: setup  ## deploy, and show which tasks took longest
 
 test-local: setup-test  ## run the tests of all tiers that need no lab
 	scripts/run_tests local
+
+test-long-local: setup-test  ## run the long tests on local processes, and 1,800 simulated clusters
+test-long-install: setup-test  ## run the long tests that install packages: wheels, releases, images and the docs' commands
+test-long-laptop: setup-test  ## run the README's commands on a user's machine, and test the other Pythons
+test-long-deploy: setup-test  ## run the long tests of playbooks in labs
+test-long-faults: setup-test  ## run the long tests of faults in labs
+$(LONG_PARTS):
+	scripts/run_tests $(@:test-%=%)
 
 test-old-hosts: setup-test  ## take the three steps of docs/deploying.md on plain lab hosts with Debian 11
 	$(VENV)/pytest -q tests/lab/test_three_steps.py

@@ -4,6 +4,8 @@ A test or a file names its needs with the markers of NEEDS. Its tier is the last
 any. `@pytest.mark.tier("main")` moves a test into another tier on purpose. A file that imports the compiled member
 needs no marker: a quick run skips it.
 
+The tier `long` takes hours, so it has parts that run independently, each within 45 minutes. `--part` selects one.
+
 Two guards keep slow tests out of `make test`. Unless a test names a need of a later tier, it fails
 
 - if it starts a cluster, or a program that is not in BASIC_PROGRAMS
@@ -35,6 +37,8 @@ NEEDS = {  # marker: its tier, and what the test needs
     "downloads": ("long", "package registries, to install or compile programs"),
     "minutes": ("long", "a minute or more"),
 }
+PARTS = ("local", "install", "laptop", "deploy", "faults")
+_LAB_FILES_WITH_FAULTS = ("chaos_runner", "faults", "full_disks", "service", "why", "why_playbooks")
 BASIC_PROGRAMS = {Path(sys.executable).name, "bash", "cat", "sh"}
 BASIC_PROGRAMS |= {"journalctl", "setpriv", "systemctl"}  # the product also works without these
 MAX_CPU_SECONDS = 20  # several times as much as the longest such test needs on a slow machine
@@ -51,6 +55,16 @@ def tier_of(item: pytest.Item) -> str:
     if chosen and chosen.args[0] not in TIERS:  # no command would run it
         raise pytest.UsageError(f"{item.nodeid} has the tier {chosen.args[0]!r}; use one of {', '.join(TIERS)}")
     return chosen.args[0] if chosen else tier_of_needs(item)
+
+
+def part_of(item: pytest.Item) -> str:
+    """Return the part of the tier `long` that would run this test. Every test has one, so the parts miss none."""
+    name = item.path.stem.removeprefix("test_")
+    if item.path.parent.name == "lab":
+        return "faults" if name in _LAB_FILES_WITH_FAULTS else "deploy"
+    if name == "laptop":
+        return "laptop"
+    return "install" if item.get_closest_marker("downloads") else "local"
 
 
 def _weight(item: pytest.Item) -> tuple[int, int]:
@@ -107,6 +121,7 @@ class _WithoutMember:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--tier", action="append", choices=TIERS, help="Run only this tier. Repeatable. Default: all.")
+    parser.addoption("--part", choices=PARTS, help="Run only this part of the tier long. Default: all.")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -120,9 +135,13 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Keep the chosen tiers. Files with greater needs start first, so that no long one runs alone at the end."""
-    chosen = config.getoption("tier") or TIERS
-    config.hook.pytest_deselected(items=[item for item in items if tier_of(item) not in chosen])
-    items[:] = [item for item in items if tier_of(item) in chosen]
+    tiers, part = config.getoption("tier") or TIERS, config.getoption("part")
+
+    def is_chosen(item: pytest.Item) -> bool:
+        return tier_of(item) in tiers and (not part or (tier_of(item), part_of(item)) == ("long", part))
+
+    config.hook.pytest_deselected(items=[item for item in items if not is_chosen(item)])
+    items[:] = filter(is_chosen, items)
     needs: dict[Path, tuple[int, int]] = {}
     for item in items:
         needs[item.path] = max(needs.get(item.path, (0, 0)), _weight(item))
