@@ -74,7 +74,7 @@ def inject(service: Service, remotes: Remotes, fault: BaseFault, victim: Victim)
 
 
 def inject_and_undo(service: Service, remotes: Remotes, kind: str) -> None:
-    fault = FAULTS[kind, "available"]
+    fault = FAULTS.get((kind, "available")) or next(one for one in FAULTS.values() if one.kind == kind)
     assert fault.available(remotes) == ""
     victim = retry(lambda: fault.choose(view(service.healthy()), 0.5), 300, CannotInject)
     before = state_of(remotes, victim)
