@@ -19,7 +19,7 @@ def test_the_limits_of_clients_have_the_values_of_the_code() -> None:
         "texts in one `Post`": f"{names.MAX_BATCH_POSTS:,}",
         "their size together": f"{names.MAX_BATCH_BYTES >> 10:,} KiB",
         "commands in one message of `Writes`": f"{channels.MAX_MESSAGE_COMMANDS}",
-        "unanswered writes of a session": f"{writes.SESSION_WINDOW}",
+        "unacknowledged writes of a session": f"{writes.SESSION_WINDOW}",
         "sessions, before the least recently used one expires": f"{writes.MAX_SESSIONS:,}",
         "log entries after which an unused session expires": f"{writes.SESSION_LIFETIME_ENTRIES:,}",
         "open calls on a port": f"{server.MAX_CALLS:,}",
