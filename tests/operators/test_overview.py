@@ -1,5 +1,6 @@
 """The overview and the problems are true for each combination of faults, whichever hosts the observer reaches."""
 
+import graphlib
 import random
 import re
 from collections.abc import Collection
@@ -10,7 +11,7 @@ import pytest
 from tinysns.domain.advice import Place, next_step
 from tinysns.domain.problems import Code, Problem
 from tinysns.operators.evidence import overview_of
-from tinysns.operators.health import findings_of
+from tinysns.operators.health import HIDDEN_BY, findings_of
 from tinysns.operators.overview import Member, Role, Writes, overview
 from tinysns.operators.states import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 from tinysns.operators.status import ClusterStatus, state_in
@@ -211,3 +212,7 @@ def test_a_master_that_serves_but_keeps_losing_its_leader_is_a_finding(host: str
     masters = tuple(replace(m, link_cause=cause) if m.name == host else m for m in status.masters)
     (found,) = findings_of(replace(status, masters=masters))
     assert (found.problem.code, found.host, found.spares_quorum) == (Code.LINK_UNSTABLE, host, spares_quorum)
+
+
+def test_no_symptoms_can_hide_each_other_and_leave_a_broken_cluster_without_a_finding() -> None:
+    graphlib.TopologicalSorter(HIDDEN_BY).prepare()  # raises CycleError

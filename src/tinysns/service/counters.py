@@ -16,7 +16,7 @@ class Counters:
     posts_delivered: int = 0
     """posts sent to timelines, counted once for each timeline"""
     local_reads: int = 0
-    """lists and timeline openings that this master answered from its own state"""
+    """reads of any kind that have passed the read barrier"""
     requests: Requests = field(default_factory=Requests)
     saturation: Saturation = field(default_factory=Saturation)
     on_streams: Callable[[], None] = field(default=lambda: None, repr=False, compare=False)
