@@ -20,7 +20,7 @@ tests:
         alertname: TinySNSProcessDown
         exp_alerts:
           - exp_labels: {severity: warning, job: tinysns, instance: h1}
-            exp_annotations: {summary: The process at h1 does not answer}
+            exp_annotations: {summary: The process at h1 is not responding}
 
   - name: One master is aside for half a minute, and another for the shortest time
     interval: 5s
@@ -32,7 +32,7 @@ tests:
         alertname: TinySNSMasterNotServing
         exp_alerts:
           - exp_labels: {severity: warning, instance: h2}
-            exp_annotations: {summary: The master of h2 does not serve}
+            exp_annotations: {summary: The master of h2 is not serving clients}
 
   - name: Reads queue on two masters, and later writes do, which also delay the reads
     interval: 5s
@@ -46,14 +46,14 @@ tests:
         alertname: TinySNSOverloaded
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: Clients want more reads than 2 of the masters can answer}
+            exp_annotations: {summary: Reads exceed the capacity of 2 of the masters}
       - {eval_time: 20s, alertname: TinySNSWritesOverloaded, exp_alerts: []}
       - {eval_time: 25s, alertname: TinySNSOverloaded, exp_alerts: []}
       - eval_time: 25s
         alertname: TinySNSWritesOverloaded
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: Clients send more writes than the cluster can commit}
+            exp_annotations: {summary: Writes exceed the capacity of the cluster}
 
   - name: Of five voters and two readers, a reader fails, then a voter, and then another voter
     interval: 1m
@@ -77,7 +77,7 @@ tests:
         alertname: TinySNSReaderMissing
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: Routers send no clients to 1 of the readers}
+            exp_annotations: {summary: Routers send no clients to 1 of the read replicas}
       - {eval_time: 20m, alertname: TinySNSQuorumAtRisk, exp_alerts: []}
       - eval_time: 23m
         alertname: TinySNSQuorumAtRisk
@@ -111,12 +111,12 @@ tests:
         alertname: TinySNSMasterNotServing
         exp_alerts:
           - exp_labels: {severity: warning, instance: h3}
-            exp_annotations: {summary: The master of h3 does not serve}
+            exp_annotations: {summary: The master of h3 is not serving clients}
       - eval_time: 15m
         alertname: TinySNSPostsRefused
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: 'The cluster refuses posts, because its disks are nearly full'}
+            exp_annotations: {summary: 'The cluster rejects posts because its disks are nearly full'}
       - eval_time: 15m
         alertname: TinySNSMasterBehind
         exp_alerts:

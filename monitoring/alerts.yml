@@ -25,40 +25,40 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Routers send no clients to {{ $value }} of the readers
+          summary: Routers send no clients to {{ $value }} of the read replicas
 
       - alert: TinySNSMasterNotServing
         expr: tinysns_master_serving == 0
         for: 15s
         labels: {severity: warning}
         annotations:
-          summary: The master of {{ $labels.instance }} does not serve
+          summary: The master of {{ $labels.instance }} is not serving clients
 
       - alert: TinySNSPostsRefused
         expr: max(tinysns_master_refusing_posts) == 1
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: The cluster refuses posts, because its disks are nearly full
+          summary: The cluster rejects posts because its disks are nearly full
 
       - alert: TinySNSOverloaded  # this and the next one need no `for`, because masters report only sustained queueing
         expr: sum(tinysns_master_overloaded) > 0 unless sum(tinysns_master_writes_overloaded) > 0
         labels: {severity: warning}
         annotations:
-          summary: Clients want more reads than {{ $value }} of the masters can answer
+          summary: Reads exceed the capacity of {{ $value }} of the masters
 
       - alert: TinySNSWritesOverloaded
         expr: sum(tinysns_master_writes_overloaded) > 0
         labels: {severity: warning}
         annotations:
-          summary: Clients send more writes than the cluster can commit
+          summary: Writes exceed the capacity of the cluster
 
       - alert: TinySNSProcessDown
         expr: up{job="tinysns"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The process at {{ $labels.instance }} does not answer
+          summary: The process at {{ $labels.instance }} is not responding
 
       - alert: TinySNSMasterRestarts
         expr: increase(tinysns_slave_master_restarts_total[15m]) > 3
