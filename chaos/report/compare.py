@@ -70,7 +70,7 @@ def show_comparison(console: Console, rows: Mapping[str, Difference]) -> None:
     """Print the table, and a warning if the speed of the machine differs between the runs."""
     table = Table(box=None, padding=(0, 1, 0, 0))
     table.add_column("p50 of")
-    for heading in ("before", "after", "ratio", "99 % between"):
+    for heading in ("before", "after", "ratio", "99 % interval"):
         table.add_column(heading, justify="right", no_wrap=True)
     table.add_column("", no_wrap=True)
     for name, found in rows.items():
@@ -78,4 +78,4 @@ def show_comparison(console: Console, rows: Mapping[str, Difference]) -> None:
         table.add_row(name, *figures, f"{found.low:.2f} - {found.high:.2f}", found.change, style=_STYLE[found.change])
     console.print(table)
     if _BASELINE in rows and rows[_BASELINE].change in (Trend.BETTER, Trend.WORSE):
-        console.print("The baseline has changed, so the machine was not equally fast in both runs.")
+        console.print("The baseline has changed, so the machine's speed differed between the runs.")

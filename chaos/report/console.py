@@ -71,9 +71,9 @@ def _line(name: str, cells: Sequence[Cell]) -> Iterator[Padding | str]:
 
 def _notes(run: Run) -> Iterator[str]:
     if any(row.crowd_ms for row in run.rows.values()):
-        yield f"The figure of the crowd is the longest wait of any of its {counted(run.seen.crowd_size, 'client')}."
+        yield f"The crowd's figure is the longest wait of any of its {counted(run.seen.crowd_size, 'client')}."
     if run.clock_error_ms:
-        yield f"The instants of the kills are exact to {run.clock_error_ms:.1f} ms."
+        yield f"Kill times are accurate to {run.clock_error_ms:.1f} ms."
     if run.load_note:
         yield run.load_note
 

@@ -60,7 +60,7 @@ def timeline(run: Run) -> tuple[str, Values]:
         axes.set_xlim(0, end)
         axes.grid(True, axis="y", color="#e5e8e8", linewidth=0.6)
         axes.set_axisbelow(True)
-    rate.set_xlabel("seconds since the clients began")
+    rate.set_xlabel("seconds since the clients started")
     figure.legend(loc="outside lower right", ncols=3, frameon=False, handletextpad=0.1)
     file = io.StringIO()
     figure.savefig(file, format="svg", transparent=True, dpi=150, metadata={"Date": None})
@@ -162,7 +162,7 @@ def _downtimes(axes: Axes, run: Run) -> None:
     colours = [COLOURS.get(checked.fault.target, _OTHER) for checked in faults]
     axes.scatter([at for at, _ in marks], [ms for _, ms in marks], s=45, marker="D", color=colours, zorder=3)
     if marks:
-        axes.scatter([], [], s=30, marker="D", color=_OTHER, label="the writers' time in the table")
+        axes.scatter([], [], s=30, marker="D", color=_OTHER, label="writers' figure in the table")
     for (at, ms), colour in zip(marks if len(marks) <= _MAX_LABELS else marks[:1], colours, strict=False):
         label = axes.annotate(duration(ms), (at, ms), xytext=(7, 4), textcoords="offset points", color=colour)
         label.set(weight="bold", bbox={"facecolor": "white", "alpha": 0.8, "linewidth": 0, "pad": 1})
@@ -170,4 +170,4 @@ def _downtimes(axes: Axes, run: Run) -> None:
     axes.set_ylim(_MIN_WAIT_MS, 2 * max(axes.get_ylim()[1], 50))  # with room for the labels
     axes.yaxis.set_major_formatter(matplotlib.ticker.StrMethodFormatter("{x:,.0f}"))
     axes.yaxis.set_minor_formatter(matplotlib.ticker.NullFormatter())
-    axes.set_ylabel("wait, ms (logarithmic)")
+    axes.set_ylabel("latency, ms (log scale)")

@@ -29,7 +29,7 @@ def test_the_verdict_can_be_read_and_the_plot_tells_its_values(page: Page, width
     assert page.value("document.documentElement.scrollWidth") <= width  # only tables and plots scroll sideways
     page.point_at(".picture", 0.2)
     said = page.value("document.querySelector('output').innerText")
-    assert "400 posts/s, a writer waited 1 ms, a follower 2 ms" in said
+    assert "400 posts/s, write latency 1 ms, delivery latency 2 ms" in said
     assert "kill of leader on h1" in said
     assert (page.errors, page.requests) == ([], [])
 
