@@ -61,7 +61,7 @@ lab: setup-lab  ## boot the four hosts of the lab
 deploy: setup  ## deploy to the default inventory (the lab)
 	ansible-playbook deploy.yml
 
-release: setup  ## build one file with all that hosts need, for release_file (PYTHONS="3.11 3.13" MACHINES=aarch64)
+release: setup  ## build a self-contained release archive for release_file (PYTHONS="3.11 3.13" MACHINES=aarch64)
 	@$(VENV)/python scripts/build_release --all $(addprefix --python=,$(PYTHONS)) $(addprefix --machine=,$(MACHINES))
 
 ##@ Test
@@ -74,7 +74,7 @@ test:  ## run the main tests, on any Linux and without root: also real kills, a 
 	@scripts/setup main
 	scripts/run_tests main
 
-test-long: setup-test  ## run the tests that `make test` and .ci/run leave out, for hours (Debian, root)
+test-long: setup-test  ## run the tests that `make test` and .ci/run skip; takes hours (Debian, root)
 	scripts/run_tests long
 
 lint: setup-test  ## run all linters
@@ -120,12 +120,12 @@ test-local: setup-test  ## run the tests of all tiers that need no lab
 test-long-local: setup-test  ## run the long tests on local processes, and 1,800 simulated clusters
 test-long-install: setup-test  ## run the long tests that install packages: wheels, releases, images and the docs' commands
 test-long-laptop: setup-test  ## run the README's commands on a user's machine, and test the other Pythons
-test-long-deploy: setup-test  ## run the long tests of playbooks in labs
-test-long-faults: setup-test  ## run the long tests of faults in labs
+test-long-deploy: setup-test  ## run the long playbook tests in labs
+test-long-faults: setup-test  ## run the long fault tests in labs
 $(LONG_PARTS):
 	scripts/run_tests $(@:test-%=%)
 
-test-old-hosts: setup-test  ## take the three steps of docs/deploying.md on plain lab hosts with Debian 11
+test-old-hosts: setup-test  ## follow the three steps of docs/deploying.md on plain lab hosts with Debian 11
 	$(VENV)/pytest -q tests/lab/test_three_steps.py
 
 sim:  ## simulate consensus with seeded faults in virtual time (SEEDS=0..2000)
@@ -148,7 +148,7 @@ bench: setup-lab  ## benchmark the lab's cluster and write the results to build/
 bench-loopback: setup  ## benchmark a local cluster, without the lab (BENCH="--against COMMIT --quick")
 	$(VENV)/python -m bench cluster --loopback $(BENCH)
 
-bench-mix: setup  ## benchmark a local cluster with a usual mix of calls, up to five times its capacity (BENCH="--quick")
+bench-mix: setup  ## benchmark a local cluster with a mixed workload, up to five times its capacity (BENCH="--quick")
 	$(VENV)/python -m bench mix $(BENCH)
 
 bench-crowd: setup  ## benchmark a local cluster with 10,000 clients and a large graph (BENCH="--quick --only many")
@@ -157,10 +157,10 @@ bench-crowd: setup  ## benchmark a local cluster with 10,000 clients and a large
 bench-scale: setup  ## measure read throughput with 0, 1 and 2 read replicas (BENCH="--against COMMIT --quick")
 	$(VENV)/python -m bench scale $(BENCH)
 
-bench-slow: setup-peers  ## measure slow masters, slow lines and lasting faults (BENCH="--only leader --against COMMIT")
+bench-slow: setup-peers  ## measure slow masters, slow networks and lasting faults (BENCH="--only leader --against COMMIT")
 	$(VENV)/python -m bench slow $(BENCH)
 
-bench-peers: setup-peers  ## measure Tiny SNS beside etcd, and NATS if nats-server is on the PATH (BENCH="--only kill")
+bench-peers: setup-peers  ## compare Tiny SNS with etcd, and with NATS if nats-server is on the PATH (BENCH="--only kill")
 	$(VENV)/python -m bench peers $(BENCH)
 
 evaluation: setup-lab  ## run the assignment's evaluation and write it to build/evaluation (under three minutes)
@@ -174,7 +174,7 @@ animation: setup-test  ## record docs/failover.gif from the page of a playground
 
 ##@ Set up
 
-setup-chaos: setup  ## do the same as `make setup`
+setup-chaos: setup  ## run `make setup` (an alias)
 
 setup-peers:  ## install what bench-peers needs; etcd is only unpacked into build/etcd, and no service starts
 	@scripts/setup peers
@@ -196,11 +196,11 @@ wire:  ## compile proto/ into src/tinysns/wire
 	@scripts/setup python
 	scripts/generate_wire
 
-lock:  ## lock the Python packages after a change in pyproject.toml (LOCK=--upgrade renews all versions)
+lock:  ## lock the Python packages after a change in pyproject.toml (LOCK=--upgrade upgrades all versions)
 	@scripts/setup uv
 	scripts/lock $(LOCK)
 
-wheel: setup  ## build a wheel for this machine type in build/wheels
+wheel: setup  ## build a wheel for this architecture in build/wheels
 	$(VENV)/python scripts/build_release --wheel
 
 clean:  ## remove build output and .venv; keep the lab

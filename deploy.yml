@@ -1,3 +1,3 @@
-# Installs and starts the service, or applies changes. Masters restart one at a time. It ends when the service answers.
+# Installs and starts the service, or applies changes. It uses a rolling restart, and waits until the service responds.
 - name: Deploy
   ansible.builtin.import_playbook: playbooks/deploy.yml

@@ -40,7 +40,7 @@ def inventory_option(shown_default: bool | str = True) -> Callable[[Callable[...
         envvar="ANSIBLE_INVENTORY",
         show_default=shown_default,
         show_envvar=True,
-        help="Read the hosts from this Ansible inventory.",
+        help="Use this Ansible inventory.",
     )
 
 

@@ -10,11 +10,11 @@ backup_folder:
   type: path
   default: backups
   also_valid: [""]  # the current directory
-  description: Folder on the control machine to which `backup.yml` saves
+  description: Output directory of `backup.yml` on the control machine
 backup_room:
   type: raw
   default: /var/tmp
-  description: Folder on the host for the copy during a backup or restore; your SSH user must be able to write to it
+  description: Staging directory on the host for backup and restore; must be writable by your SSH user
 chaos_cluster:
   type: raw
   description: Id of the cluster into which `sns-chaos` may inject faults
@@ -22,11 +22,11 @@ collect_logs_folder:
   type: path
   default: build/logs
   also_valid: [""]
-  description: Folder on the control machine to which `collect_logs.yml` saves
+  description: Output directory of `collect_logs.yml` on the control machine
 collect_logs_since:
   type: raw
   default: -1h
-  description: 'Start of the collected logs, as a time for `journalctl`'
+  description: Start of the collected logs, in `journalctl` syntax
 destroy_confirm:
   type: bool
   also_valid: &unset ["", none, "n", f, "false", "no", "off", "0"]
@@ -36,20 +36,20 @@ move_hosts:
   description: Hosts that a deploy may move between `masters` and `readers`
 power_off:
   type: raw
-  description: 'Command on the control machine that switches this host off, for `sns-chaos`'
+  description: Command on the control machine that powers this host off, for `sns-chaos`
 power_off_all:
   type: raw
-  description: Command that switches all hosts off at one instant
+  description: Command that powers all hosts off simultaneously
 power_on:
   type: raw
-  description: Command that switches this host on
+  description: Command that powers this host on
 remove_hosts:
   type: raw
   description: Hosts that a deploy may remove, with their data
 replace_discard:
   type: bool
   also_valid: *unset
-  description: '`yes` lets `replace.yml` delete data that cannot be used'
+  description: '`yes` lets `replace.yml` delete unusable data'
 replace_host:
   type: raw
   description: Hosts that `replace.yml` replaces
@@ -66,20 +66,17 @@ rotate_until:
   also_valid: *unset
   is_safeguard: true
   description: >-
-    Last step of `rotate_certificates.yml`: all processes trust the new CA as well (`introduce`), or only the new CA
-    (`retire`)
+    Last step of `rotate_certificates.yml`: processes trust both CAs (`introduce`), or only the new one (`retire`)
 skip_unreachable:
   type: bool
   default: false
   also_valid: *unset
-  description: Continue without hosts that do not answer
+  description: Continue without unreachable hosts
 upgrade_budget_ms:
   type: float
   default: 5000
-  description: Longest pause of a client in ms before `upgrade.yml` rolls back (0 or more)
+  description: Longest client pause before `upgrade.yml` rolls back (0 or more)
 verify_seconds:
   type: float
   default: 60
-  description: >-
-    Least number of seconds that a playbook waits at its end for a healthy cluster. It repeats its check this many
-    times, with pauses of 1 s (0 or more)
+  description: Number of checks, 1 s apart, for a healthy cluster at a playbook's end (0 or more)

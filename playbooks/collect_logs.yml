@@ -1,4 +1,4 @@
-# Collects the logs of all hosts in build/logs/. Each host has a file, and all.log has the lines of all hosts by time.
+# Collects the logs of all hosts in build/logs/. Each host gets a file, and all.log merges them by time.
 # To choose the period, set collect_logs_since to a time for journalctl, such as "-1d" or "today".
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml

@@ -1,4 +1,4 @@
-# Installs and starts the service, or applies changes. Masters restart one at a time. It ends when the service answers.
+# Installs and starts the service, or applies changes. It uses a rolling restart, and waits until the service responds.
 # It adds new hosts of the inventory. Confirm other changes with -e remove_hosts=h4,h5 or -e move_hosts=h4.
 # To deploy while a voter is down, add -e skip_unreachable=true.
 # If a release before 0.3.0 runs, all processes stop and then start together.

@@ -1,4 +1,4 @@
-# Gives up the rollback of the last upgrade, so that the cluster can use all features of its release.
+# Finalizes the last upgrade, which enables all features of the release and rules out a rollback.
 # Earlier releases then cannot open the data. No process restarts, and all data stays.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml

@@ -1,6 +1,6 @@
 # Replaces a host or its data disk while the other masters serve:
 #   ansible-playbook playbooks/replace.yml -e replace_host=h3
-# If it is interrupted, run it again. To delete data that cannot be used, add -e replace_discard=yes.
+# If it is interrupted, run it again. To delete unusable data, add -e replace_discard=yes.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
   vars:

@@ -1,4 +1,4 @@
-# Restarts all processes, one host at a time: the router, the standbys, the leader, and then the readers.
+# Performs a rolling restart of all processes: the router, the standbys, the leader, and then the read replicas.
 # If it is interrupted, run it or deploy.yml again. Both restart the remaining processes.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml

@@ -1,6 +1,6 @@
 # Restores a backup into a new cluster: ansible-playbook playbooks/restore.yml -e restore_from=FILE
 # Run deploy.yml on the hosts first. If they hold a cluster with users, confirm with -e restore_replaces=CLUSTER_ID. The
-# old data stays on each host, in another folder. If the playbook is interrupted, run the same command again.
+# old data stays on each host, in another directory. If the playbook is interrupted, run the same command again.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
   vars:

@@ -1,6 +1,6 @@
-# Replaces all certificates and the certificate authority. The service continues.
-# Processes restart one at a time, in three rounds. If the playbook is interrupted, run it again. You can deploy in
-# between. Clients with TLS on other machines need the new ca.pem before the second round. For them, first run the
+# Rotates all certificates and the certificate authority. The service keeps running.
+# The rotation takes three rounds of rolling restarts. If it is interrupted, run it again. You can deploy in
+# between. TLS clients on other machines need the new ca.pem before the second round. For them, first run the
 # playbook with -e rotate_until=introduce. Then copy ca.pem to the clients, and run it without this option.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml

@@ -1,4 +1,4 @@
-# Starts stopped processes with the installed settings, and waits until the service answers.
+# Starts stopped processes with the installed settings, and waits until the service responds.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
   vars:

@@ -1,4 +1,4 @@
-# Shows the status of all processes, from the first host that answers.
+# Shows the status of all processes, from the first host that responds.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
 

@@ -1,5 +1,5 @@
-# Checks that one master leads, all masters serve, and slaves and routers answer. If not, it shows the journals.
-# A reader that is down or behind causes only a warning.
+# Checks that one master leads, all masters serve, and slaves and routers respond. If not, it shows the journals.
+# A read replica that is down or lagging causes only a warning.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
   vars:

@@ -83,7 +83,7 @@ class Kind:
 _KINDS = {
     "kill": Kind("The process is killed with SIGKILL.", disconnects=Reach.TARGET, ends=Reach.TARGET),
     "kill-again": Kind(
-        "The process is killed, and then its next three successors, each at a later stage of its start.",
+        "The process and three successors are killed, each later in its startup.",
         disconnects=Reach.TARGET,
         ends=Reach.TARGET,
         max_ends=4,
@@ -92,65 +92,61 @@ _KINDS = {
         "The process hangs (SIGSTOP). Its supervisor may replace it.", disconnects=Reach.TARGET, ends=Reach.TARGET
     ),
     "restart": Kind(
-        "systemd restarts the unit of the process. A slave's unit includes its master.",
+        "systemd restarts the process's unit. A slave's unit includes its master.",
         disconnects=Reach.UNIT,
         ends=Reach.UNIT,
     ),
     "minority": Kind(
-        "As many voters as the cluster survives are killed and stay down: two of five. The others must commit writes.",
+        "The largest minority of voters is killed and stays down: two of five. The others must commit writes.",
         disconnects=Reach.UNIT,
         ends=Reach.UNIT,
     ),
     "link": Kind(
-        "All packets of the service from and to the host are dropped, as if its network card were off. SSH stays up.",
+        "The host drops all service traffic. This mimics a failed network interface, but SSH stays up.",
         disconnects=Reach.HOST,
     ),
-    "partition": Kind("The host cannot exchange packets with other hosts. Clients still reach it."),
-    "split": Kind(
-        "Half of the voters, rounded down, cannot reach the other hosts. With four voters, neither half is a quorum."
-    ),
-    "deaf": Kind("The host receives nothing from other hosts. They still receive its packets."),
-    "mute": Kind("Other hosts receive nothing from the host. It still receives their packets."),
-    "partial": Kind("The host and one standby cannot exchange packets. Both still reach all others."),
+    "partition": Kind("The host is partitioned from the others. Clients still reach it."),
+    "split": Kind("Half the voters, rounded down, are partitioned off. With four, neither half has a quorum."),
+    "deaf": Kind("Packets from other hosts are dropped. Outgoing ones still arrive."),
+    "mute": Kind("Packets to other hosts are dropped. Incoming ones still arrive."),
+    "partial": Kind("The host is partitioned from one standby. Both still reach all others."),
     "clients": Kind(
-        "Only other hosts reach the host. It keeps running, and its clients must change to another one.",
+        "Clients cannot reach the host. Other hosts can, and its clients must fail over.",
         disconnects=Reach.HOST,
     ),
-    "loss": Kind("10 % of the service's packets from and to the host are lost.", disconnects=Reach.HOST),
-    "delay": Kind("All packets from the host are delayed by 80 to 120 ms.", disconnects=Reach.HOST),
+    "loss": Kind("The host loses 10 % of service packets. This affects both directions.", disconnects=Reach.HOST),
+    "delay": Kind("Outgoing packets are delayed by 80 to 120 ms.", disconnects=Reach.HOST),
     "narrow": Kind(
-        "The host sends at most 1 Mbit/s. Packets wait for up to 400 ms, then they are dropped.", disconnects=Reach.HOST
+        "The host sends at most 1 Mbit/s. Packets queue for up to 400 ms, then are dropped.", disconnects=Reach.HOST
     ),
     "disk-full": Kind("The data disk is full.", ends=Reach.TARGET, max_ends=math.inf),
-    "inodes": Kind(
-        "The data disk accepts no new files, although it has free space.", ends=Reach.TARGET, max_ends=math.inf
-    ),
-    "disk-stall": Kind("All writes and fsyncs on the data disk hang."),
-    "disk-slow": Kind("Writes and fsyncs on the data disk take up to 400 ms."),
+    "inodes": Kind("The data disk has no free inodes. It still has free space.", ends=Reach.TARGET, max_ends=math.inf),
+    "disk-stall": Kind("Data disk writes and fsyncs hang."),
+    "disk-slow": Kind("Data disk writes and fsyncs take up to 400 ms."),
     "memory": Kind(
-        "Slave and master get no more memory and no swap, and the kernel kills one of them.",
+        "The slave and master run out of memory. Without swap, the kernel kills one.",
         disconnects=Reach.UNIT,
         ends=Reach.UNIT,
         max_ends=math.inf,
     ),
     "power": Kind(
-        "The host loses its power, and all data that is not on its disk.",
+        "The host loses power. Unsynced data is lost.",
         disconnects=Reach.HOST,
         ends=Reach.HOST,
         max_ends=math.inf,
     ),
     "clock": Kind("The clock is one hour ahead."),
     "clock-behind": Kind("The clock is one hour behind."),
-    "clock-drift": Kind("The clock gains one minute every second."),
-    "disks-slow": Kind("Writes and fsyncs take up to 400 ms on all hosts at once, so no quorum is fast."),
+    "clock-drift": Kind("The clock gains one minute per second."),
+    "disks-slow": Kind("All hosts' writes and fsyncs take up to 400 ms. No quorum is fast."),
     "blackout": Kind(
-        "All hosts lose their power. Only the data on their disks is left.",
+        "All hosts lose power. Unsynced data is lost.",
         disconnects=Reach.HOST,
         ends=Reach.HOST,
         max_ends=math.inf,
     ),
     "rolling": Kind(
-        "All processes are restarted, one master at a time, as in a deploy that changes something.",
+        "All processes get a rolling restart. This mimics a deploy with changes.",
         disconnects=Reach.HOST,
         ends=Reach.HOST,
     ),

@@ -110,18 +110,18 @@ def _parser() -> argparse.ArgumentParser:
         type=_suites,
         default=[],
         metavar="SUITE,...",
-        help="give new hosts these releases of Debian in turn, such as bookworm,trixie (default: that of LAB_APT,"
+        help="assign these Debian releases to new hosts round-robin, such as bookworm,trixie (default: that of LAB_APT,"
         f" else this machine's if it is {' or '.join(SUITES.values())}, else {SUITES[min(SUITES)]})",
     )
     verb("down", "stop and remove the hosts and their data; the built root file system stays")
-    verb("status", "print one line per host; exit code 3 unless all of them answer")
+    verb("status", "print one line per host; exit code 3 unless all respond")
     into = verb("ssh", "open a shell or run a command on a host, as the user lab with sudo")
     into.add_argument("host", metavar="HOST", help=f"h1 to h{MAX_HOSTS}")
     into.add_argument("--print", action="store_true", help="print the ssh command line instead of running it")
     into.add_argument("words", nargs=argparse.REMAINDER, metavar="CMD", help="the command, for the host's shell")
-    run = verb("exec", "run a command of this machine inside the hosts' networks (clients, chaos, benchmarks)")
+    run = verb("exec", "run a local command inside the hosts' networks (clients, chaos, benchmarks)")
     run.add_argument("words", nargs=argparse.REMAINDER, metavar="CMD", help="the command and its arguments")
-    cut = verb("power-cut", "cut the power of hosts at one instant; /srv/data loses all writes that were not fsynced")
+    cut = verb("power-cut", "cut power to hosts simultaneously; /srv/data loses all writes that were not fsynced")
     boot = verb("boot", "boot hosts that are off; they keep their disks")
     for switch in (cut, boot):
         switch.add_argument("host", nargs="+", metavar="HOST", help=f"h1 to h{MAX_HOSTS}")

@@ -15,13 +15,13 @@ MAX_HOSTS = 12  # as many as a cluster can have
 FIRST_ADDRESS = 11  # h1 is .11 in both networks; .1 is this machine, inside the switch
 
 ENVIRONMENT = """environment:
-  LAB_PREFIX    name of the lab, for a second one beside the first (tinysns-lab)
-  LAB_STATE     folder for the lab's files; not on overlayfs or NFS (/var/lib/$LAB_PREFIX)
+  LAB_PREFIX    name of the lab, for a second one next to the first (tinysns-lab)
+  LAB_STATE     directory for the lab's files; not on overlayfs or NFS (/var/lib/$LAB_PREFIX)
   LAB_BASE      root file system of another lab, to share read-only ($LAB_STATE/base);
-                those of other suites are beside it, as $LAB_BASE-trixie
+                those of other suites are next to it, as $LAB_BASE-trixie
   LAB_SUBNETS   management and service network (10.66.0.0/24,10.67.0.0/24)
   LAB_DATA_MB   size of each host's data disk in MB (2048; the files are sparse)
-  LAB_APT       sources of Debian's packages: "deb URL SUITE main", one a line
+  LAB_APT       Debian package sources: "deb URL SUITE main", one per line
                 (on Debian, this machine's own; else the default mirror of mmdebstrap)"""
 
 

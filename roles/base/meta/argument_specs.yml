@@ -1,10 +1,10 @@
 argument_specs:
   main:
-    short_description: Create the system user and the folders, and install packages
+    short_description: Create the system user and directories, and install packages
     options:
       base_packages:
         type: list
         elements: str
         default: []
-        description: Packages to install with apt; if the list is empty, the hosts download nothing
+        description: Packages to install with apt; if empty, the hosts download nothing
         example: [sqlite3]

@@ -5,6 +5,5 @@ argument_specs:
       pki_folder:
         type: path
         description: >-
-          Folder of the certificate authority on the control machine; for `mine.yml`, it is `pki/mine` in the checkout,
-          or else beside the inventory
+          CA directory on the control machine; for `mine.yml`, `pki/mine` in the checkout, or else next to the inventory
         example: /srv/authority

@@ -30,14 +30,13 @@ if TYPE_CHECKING:
 _EPILOG = """\b
 Exit status:
   0    success
-  1    the service refused the request, which had no effect
-  2    wrong arguments or settings
-  3    no answer or unknown outcome; for status: the cluster is unhealthy
+  1    request rejected, with no effect
+  2    invalid arguments or settings
+  3    no response or unknown outcome; for status: unhealthy cluster
   130  interrupted with Ctrl-C
 
 sns takes its routers from the first of: --router, SNS_ROUTERS=HOST:PORT,..., the client.toml that SNS_CONFIG names,
-/etc/tinysns/client.toml, a running `sns play`. To use TLS, set SNS_CA to the file with the service's CA
-certificate.
+/etc/tinysns/client.toml, a running `sns play`. For TLS, set SNS_CA to the service's CA certificate file.
 """
 
 
@@ -77,7 +76,7 @@ def _show_version(context: click.Context, _: click.Parameter, wanted: bool) -> N
     is_eager=True,
     expose_value=False,
     callback=_show_version,
-    help="Show the version and the build, and exit.",
+    help="Show the version and build, and exit.",
 )
 def main() -> None:
     """Use and operate Tiny SNS: log in, follow, post, read timelines and check the cluster."""
@@ -102,8 +101,8 @@ async def login(client: "Client", user: str) -> None:
 async def register(client: "Client", user: str) -> None:
     """Protect the name USER with a token. Needs TLS.
 
-    The token is stored in $XDG_CONFIG_HOME/tinysns/tokens, where all commands find it. On other machines, set
-    SNS_TOKEN. To replace the token, run this command again.
+    Commands read the token from $XDG_CONFIG_HOME/tinysns/tokens; on other machines, set SNS_TOKEN. Register again to
+    rotate it.
     """
     await client.session().register(user, tokens.prepare(user))
     click.echo(f"{user} is registered; the token is in {tokens.keep(user)}")
@@ -126,7 +125,7 @@ async def revoke(client: "Client", user: str) -> None:
 @options.router
 @running.with_client
 async def follow(client: "Client", user: str, target: str) -> None:
-    """Follow TARGET as USER. Later posts of TARGET appear in USER's timeline."""
+    """Follow TARGET as USER. TARGET's later posts appear in USER's timeline."""
     from tinysns.cli import following
 
     await following.change(client.session(), "follow", user, target)
@@ -152,7 +151,7 @@ async def unfollow(client: "Client", user: str, target: str) -> None:
 @options.router
 @running.with_client
 async def list_(client: "Client", user: str, as_json: bool) -> None:
-    """List all users, and the followers and follows of USER. Every user counts as its own follower."""
+    """List all users, and USER's followers and follows. Every user counts as its own follower."""
     from tinysns.cli import paging
 
     _show_listing(user, await paging.listing(client, user), as_json)
@@ -178,7 +177,7 @@ def _show_listing(user: str, listing: "Listing", as_json: bool) -> None:
 @options.router
 @running.with_client
 async def post(client: "Client", user: str, text: str, encoding: str | None, as_json: bool) -> None:
-    """Post TEXT as USER. If TEXT is -, post each line of standard input that is not blank."""
+    """Post TEXT as USER. If TEXT is -, post each non-blank line of standard input."""
     from tinysns.cli import lines, posting
 
     if text == "-":
@@ -193,9 +192,9 @@ async def post(client: "Client", user: str, text: str, encoding: str | None, as_
 @click.option("--port", type=click.IntRange(1, 65535), help="Serve the page on this port. [default: a free port]")
 @options.router
 def watch(port: int | None, routers: tuple[str, ...]) -> None:
-    """Serve a read-only page about the cluster. It shows the hosts, the leader and the last failover.
+    """Serve a read-only page showing the hosts, the leader and the last failover.
 
-    Ctrl-C ends it. The failover is shown only if this machine is a host of the service, or runs the playground.
+    The failover appears only on a cluster host or the playground's machine. Ctrl-C exits.
     """
     play.check_libraries("run this where you deploy, or see `sns status --watch`")
     running.run(play.watch(client_config.endpoints(routers), port or 0))
@@ -203,19 +202,19 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
 
 @main.command()
 @click.option("--at-least", default=0, metavar="INDEX", help="Wait until this host has applied this log index.")
-@click.option("--verify", is_flag=True, help="Check the checksum and the integrity of the backup FILE instead.")
+@click.option("--verify", is_flag=True, help="Verify FILE's checksum and integrity instead.")
 @click.option(
     "--salvage",
     type=click.Path(path_type=Path),
     metavar="SOURCE",
-    help="Make FILE from the readable rows of this corrupt or edited backup instead.",
+    help="Build FILE from the readable rows of this corrupt or edited backup instead.",
 )
 @click.argument("file", type=click.Path(path_type=Path))
 def backup(at_least: int, verify: bool, salvage: Path | None, file: Path) -> None:
-    """Copy this host's database to FILE, and print a summary.
+    """Back up this host's database to FILE, and print a summary.
 
-    Run it as root on a host of the service, which keeps running. playbooks/backup.yml runs it on a standby and fetches
-    the file for you. --verify and --salvage work on any machine, and do not change the backup that they read.
+    Run it as root on a cluster host; the service keeps running. playbooks/backup.yml runs it on a standby and fetches
+    the file. --verify and --salvage work on any machine and never modify their input.
     """
     if sum(map(bool, (at_least, verify, salvage))) > 1:
         raise click.UsageError("use only one of --at-least, --verify and --salvage")
@@ -237,7 +236,7 @@ def backup(at_least: int, verify: bool, salvage: Path | None, file: Path) -> Non
 async def probe(client: "Client", file: Path) -> None:
     """Measure the longest pause that a client sees.
 
-    The result is written to FILE twice a second until you press Ctrl-C. The probe changes no data.
+    The probe changes no data, and updates FILE twice a second until Ctrl-C.
     """
     from tinysns.cli import probing
 
@@ -263,12 +262,12 @@ def restore(phase: str, cluster: str, begin: int, file: Path | None) -> None:
 def shell(user: str, encoding: str | None, routers: tuple[str, ...]) -> None:
     """Open the course client's interactive screen as USER.
 
-    The commands are LIST, FOLLOW, UNFOLLOW, TIMELINE, HELP and EXIT, in upper or lower case. In the timeline, each line
-    is a post. Ctrl-C returns to the commands, and Ctrl-D exits. Tab completes, and the arrow keys recall earlier lines
-    (stored in $XDG_STATE_HOME/tinysns).
+    The commands are LIST, FOLLOW, UNFOLLOW, TIMELINE, HELP and EXIT (case-insensitive). In the timeline, each line is a
+    post. Ctrl-C returns to the commands, Ctrl-D exits, Tab completes, and the arrow keys recall history (stored in
+    $XDG_STATE_HOME/tinysns).
 
-    With input from a pipe or a file, the output is that of the course client. Explanations go to standard error. The
-    shell waits until all posts are acknowledged, and exits with the highest status of its commands.
+    With redirected input, the output matches the course client's and explanations go to standard error. The shell
+    waits until all posts are acknowledged, then exits with its commands' highest status.
     """
     from tinysns.cli.shell.commands import run_shell
 
@@ -278,7 +277,7 @@ def shell(user: str, encoding: str | None, routers: tuple[str, ...]) -> None:
 @main.command()
 @click.argument("shell", type=click.Choice(("bash", "zsh", "fish")))
 def completion(shell: str) -> None:
-    """Print the tab completion script for SHELL. It completes commands, options and user names.
+    """Print SHELL's tab completion script for commands, options and user names.
 
     \b
     bash (4.4 or newer)  eval "$(sns completion bash)"     in ~/.bashrc
@@ -295,7 +294,7 @@ def completion(shell: str) -> None:
 @click.argument("command", required=False)
 @click.pass_context
 def help_(context: click.Context, command: str | None) -> None:
-    """Show all commands, or the help of COMMAND."""
+    """List all commands, or show COMMAND's help."""
     main.main([command, "--help"] if command else ["--help"], context.find_root().info_name)
 
 

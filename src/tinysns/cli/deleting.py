@@ -8,12 +8,12 @@ from tinysns.cli import client_config, options, running
 @click.command()
 @options.user
 @click.argument("position", type=click.IntRange(0, options.UINT64))
-@click.option("--operator", is_flag=True, help="Delete without USER's token. Needs root on a host of the service.")
+@click.option("--operator", is_flag=True, help="Delete without USER's token. Needs root on a cluster host.")
 @options.router
 def delete(user: str, position: int, operator: bool, routers: tuple[str, ...]) -> None:
-    """Delete the post of USER at POSITION. `sns posts USER --json` shows the positions.
+    """Delete USER's post at POSITION. `sns posts USER --json` shows positions.
 
-    In a cluster whose level is below 3, all voters must be running.
+    Below cluster level 3, all voters must be running.
     """
     from tinysns.cli.members_table import to_masters
     from tinysns.client import Client

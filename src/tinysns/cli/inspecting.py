@@ -12,11 +12,11 @@ _LABELS = {"leads": "leader", "matters": "warnings"}  # by the keys of `sns why 
 
 
 @click.command()
-@click.option("--watch", "-w", is_flag=True, help="Refresh every second until you press Ctrl-C.")
+@click.option("--watch", "-w", is_flag=True, help="Refresh every second until Ctrl-C.")
 @options.json
 @options.router
 def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
-    """Show all processes, the leader, and each problem with its next step. Exit with 3 if there is a problem."""
+    """Show all processes, the leader, and each problem with its next step. Exit with 3 on any problem."""
     from tinysns.cli import status_table
     from tinysns.operators.status import cluster_status
 
@@ -39,8 +39,8 @@ def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
 def why(as_json: bool) -> None:
     """Show why this host is unhealthy, the next step, and recent events.
 
-    Run it on a host of the service. It works even if all processes and all other hosts are down. If it finds no cause,
-    it shows the exit status, the restarts and the journal. To include the journal, run `sudo /usr/local/bin/sns why`.
+    Run it on a cluster host; it works even if all processes and other hosts are down. If it finds no cause, it shows
+    the exit status, restarts and journal. To include the journal, run `sudo /usr/local/bin/sns why`.
     """
     try:
         from tinysns.cli import why as why_
@@ -85,10 +85,10 @@ def _show_why(found: Sequence[tuple[str, str]], as_json: bool) -> None:
 
 @click.command()
 @click.option("--since", default="1h", show_default=True, metavar="SPAN", help="Go back this far: 90s, 15m, 2h, 1d.")
-@click.option("--host", "hosts", multiple=True, metavar="NAME", help="Show only this host. Can be repeated.")
+@click.option("--host", "hosts", multiple=True, metavar="NAME", help="Show only this host. Repeatable.")
 @options.json
 def logs(since: str, hosts: tuple[str, ...], as_json: bool) -> None:
-    """Show the recent logs of all hosts, merged by time. Run it on a host of the service."""
+    """Show all hosts' recent logs, merged by time. Run it on a cluster host."""
     from tinysns.cli import logs as logs_
 
     lines, missing = running.run(logs_.collect(client_config.CONFIG.parent, hosts, logs_.span_seconds(since)))

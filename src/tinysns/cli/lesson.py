@@ -24,7 +24,7 @@ _ENTRY_COLOURS = {"uncommitted": "yellow", "replaced": "red"}
 def lesson(name: str | None) -> None:
     """Show why a rule exists: run one fault without the rule, then with it.
 
-    Without NAME, list the lessons. A lesson starts hosts of its own on this machine, and touches no other cluster.
+    Without NAME, list the lessons. A lesson starts its own local hosts and touches no other cluster.
     """
     check_libraries("deployed hosts have no lessons")
     import raftnode  # noqa: F401  # here, because its error is clearer than that of a server without it

@@ -10,12 +10,10 @@ _RAISE_SECONDS = 60.0
 
 @click.command()
 @click.option("--remove", "--dismiss", type=_NODE, metavar="NODE", help="Remove the member with this id.")
+@click.option("--promote", "--admit", type=_NODE, metavar="NODE", help="Make this node a voter once it has caught up.")
+@click.option("--reader", type=_NODE, metavar="NODE", help="Make this node a read replica (all data, no vote).")
 @click.option(
-    "--promote", "--admit", type=_NODE, metavar="NODE", help="Make this node a voter. It votes once it has caught up."
-)
-@click.option("--reader", type=_NODE, metavar="NODE", help="Make this node a reader, which has all data but no vote.")
-@click.option(
-    "--seconds", type=click.FloatRange(1), default=60.0, show_default=True, help="Give up after this many seconds."
+    "--seconds", type=click.FloatRange(1), default=60.0, show_default=True, help="Time out after this many seconds."
 )
 @options.json
 @options.router
@@ -24,8 +22,8 @@ def members(
 ) -> None:
     """List, remove or add members of the consensus group.
 
-    The playbooks use this command. To add or remove a host, change the inventory and deploy. To replace a master that
-    has lost its data, use playbooks/replace.yml.
+    This command is for the playbooks. To add or remove a host, edit the inventory and deploy. To replace a master that
+    lost its data, use playbooks/replace.yml.
     """
     from tinysns.cli.members_table import show, to_masters
     from tinysns.operators import members as group
@@ -46,7 +44,7 @@ def members(
 @click.command("raise-level", hidden=True)
 @options.router
 def raise_level(routers: tuple[str, ...]) -> None:
-    """Raise the level of the cluster, for playbooks/finish_upgrade.yml. Earlier releases then cannot open the data."""
+    """Raise the cluster's level, for playbooks/finish_upgrade.yml. Earlier releases then cannot open the data."""
     from tinysns.cli.members_table import to_masters
     from tinysns.operators import members as group
 

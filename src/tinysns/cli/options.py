@@ -38,7 +38,7 @@ def _check_encoding(context: click.Context, parameter: click.Parameter, name: st
 user = click.argument("user", shell_complete=completing.users)
 target = click.argument("target", shell_complete=completing.users)
 _router = partial(
-    click.option, "--router", "routers", multiple=True, metavar="HOST:PORT", help="Use this router. Can be repeated."
+    click.option, "--router", "routers", multiple=True, metavar="HOST:PORT", help="Use this router. Repeatable."
 )
 router, tls_router = _router(), _router(callback=client_config.check_tls)
 json = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
@@ -48,5 +48,5 @@ encoding = click.option(
     show_default=True,
     metavar="NAME",
     callback=_check_encoding,
-    help="Read standard input in this encoding, such as cp1252. A byte order mark overrides it.",
+    help="Set standard input's encoding, such as cp1252. A byte order mark overrides it.",
 )

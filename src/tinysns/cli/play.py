@@ -24,33 +24,33 @@ def _check_hosts(context: click.Context, parameter: click.Parameter, hosts: int 
     "--hosts",
     type=click.IntRange(1, 7),
     callback=_check_hosts,
-    help="Start this many hosts that vote: 1, 3, 4, 5 or 7. [default: 4, or those in DIR]",
+    help="Start this many voters: 1, 3, 4, 5 or 7. [default: 4, or those in DIR]",
 )
 @click.option(
     "--readers",
     type=click.IntRange(0, 5),
-    help="Add this many hosts that serve timelines, but do not vote. [default: 0, or those in DIR]",
+    help="Add this many read replicas, which do not vote. [default: 0, or those in DIR]",
 )
 @click.option(
     "--dialect",
     type=click.Choice([*DIALECTS]),
     default=SPRING2019.name,
     show_default=True,
-    help="Answer course clients with the texts of this year; see docs/course.md.",
+    help="Send course clients this year's reply texts; see docs/course.md.",
 )
 @click.option(
     "--keep",
     type=click.Path(path_type=Path),
     metavar="DIR",
-    help="Keep the data in DIR, and continue from it the next time. By default, it is deleted at the end.",
+    help="Keep the data in DIR and resume from it, instead of deleting it on exit.",
 )
 @click.option("--port", type=click.IntRange(1, 65535), help="Serve the page on this port. [default: a free port]")
 @click.option("--no-page", is_flag=True, help="Serve no page.")
 @click.option(
     "--in-container",
     is_flag=True,
-    help="Listen on all addresses, on ports that a container can publish: 3009 for the page, 3010 to 3045 for"
-    " programs. Outside a container, this opens the cluster to your network.",
+    help="Listen on all addresses, on fixed ports to publish: 3009 for the page, 3010 to 3045 for"
+    " programs. Outside a container, this exposes the cluster to your network.",
 )
 def play(
     hosts: int | None,
@@ -61,10 +61,10 @@ def play(
     no_page: bool,
     in_container: bool,
 ) -> None:
-    """Start a cluster on this machine, without root.
+    """Start a local cluster, without root.
 
-    Open the printed address to watch its hosts and make them fail. Programs connect to port 3010, or to another
-    printed port if that one is in use. Ctrl-C stops the cluster.
+    Open the printed address to watch the hosts and inject faults. Programs connect to port 3010 or, if that is taken,
+    the printed one. Ctrl-C stops the cluster.
     """
     try:
         import raftnode  # noqa: F401  # here, because its error is clearer than that of a server without it

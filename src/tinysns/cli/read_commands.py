@@ -33,25 +33,25 @@ _post_options = _together(
         type=click.IntRange(0, options.UINT64),
         default=0,
         metavar="POSITION",
-        help="Show only posts after this position.",
+        help="Show only posts after POSITION.",
     ),
-    click.option("--newest-first", is_flag=True, help="Start with the newest post, and go back in time."),
+    click.option("--newest-first", is_flag=True, help="Show the newest post first."),
     click.option(
         "--before",
         "before_position",
         type=click.IntRange(1, options.UINT64),
         metavar="POSITION",
-        help="Show only posts before this position, newest first.",
+        help="Show only posts before POSITION, newest first.",
     ),
     click.option("--limit", type=click.IntRange(1), metavar="N", help="Stop after N posts."),
     options.json,
     options.router,
 )
 _user_options = _together(
-    click.option("--prefix", default="", metavar="TEXT", help="Show only names that start with this text."),
-    click.option("--after", default="", metavar="NAME", help="Show only names that come after this one."),
+    click.option("--prefix", default="", metavar="TEXT", help="Show only names with this prefix."),
+    click.option("--after", default="", metavar="NAME", help="Show only names after NAME."),
     click.option("--limit", type=click.IntRange(1), metavar="N", help="Stop after N names."),
-    click.option("--count", is_flag=True, help="Print only the number of names."),
+    click.option("--count", is_flag=True, help="Print only the count."),
     options.json,
     options.router,
 )
@@ -61,7 +61,7 @@ _user_options = _together(
 @_user_options
 @running.with_client
 async def users(client: "Client", **chosen: Any) -> None:
-    """List all users, sorted, one on each line."""
+    """List all users, sorted, one per line."""
     await _show_users(client.users_page, **chosen)
 
 
@@ -109,7 +109,7 @@ async def _show_users(
 @_post_options
 @running.with_client
 async def timeline(client: "Client", user: str, forever: bool, **chosen: Any) -> None:
-    """Show USER's timeline, oldest post first. With --json, print one object per line."""
+    """Show USER's timeline, oldest first. With --json, print one object per line."""
     from tinysns.cli import reading
 
     if chosen["newest_first"] or chosen["before_position"]:
@@ -134,7 +134,7 @@ async def timeline(client: "Client", user: str, forever: bool, **chosen: Any) ->
 @_post_options
 @running.with_client
 async def posts(client: "Client", author: str, **chosen: Any) -> None:
-    """Show the posts of AUTHOR, oldest first. With --json, print one object per line."""
+    """Show AUTHOR's posts, oldest first. With --json, print one object per line."""
     await _show_pages(partial(client.author_page, author), **chosen)
 
 

@@ -217,48 +217,48 @@ def _resident_bytes() -> int:
 def _figures(status: pb.MasterStatus, requests: Requests) -> Iterator[Figure]:
     """Yield the metrics of a master."""
     yield Figure("tinysns_master_serving", status.serving, "1 if it serves clients")
-    yield Figure("tinysns_master_aside", status.aside, "1 if it is too slow to serve clients, but still works")
+    yield Figure("tinysns_master_aside", status.aside, "1 if it has stepped aside: working, but too slow to serve")
     refuses = status.serving and bool(status.problem)
-    yield Figure("tinysns_master_refusing_posts", refuses, "1 if it refuses posts, because the disks are nearly full")
+    yield Figure("tinysns_master_refusing_posts", refuses, "1 if it rejects posts because disks are nearly full")
     load = status.load_cause.code
     yield Figure("tinysns_master_overloaded", load == Code.OVERLOADED, "1 if reads keep queueing")
     yield Figure("tinysns_master_writes_overloaded", load == Code.WRITES_OVERLOADED, "1 if writes keep queueing")
     yield Figure(
         "tinysns_master_requests_total",
         requests.totals,
-        "Requests of users, without health checks, by method (posts_page, users_page, list, history, timeline, write)"
+        "User requests, excluding health checks, by method (posts_page, users_page, list, history, timeline, write)"
         " and outcome (ok, invalid, shed, cancelled, unavailable, error)",
         labels=("method", "outcome"),
     )
     yield Figure(
         "tinysns_master_request_duration_seconds",
         requests.latencies,
-        "Histogram of the latency of successful requests, by kind (read, write). A history or timeline counts until"
+        "Latency histogram of successful requests, by kind (read, write). A history or timeline counts until"
         " its first message",
         labels=("kind",),
     )
     yield Figure("tinysns_master_leading", status.role == pb.LEADER, "1 if it is the leader")
     yield Figure("tinysns_master_term", status.term, "Raft term, which grows with each election")
-    yield Figure("tinysns_master_voters", len(status.voters), "Members that vote, by this master's log")
-    yield Figure("tinysns_master_readers", len(status.learners), "Members that do not vote, by this master's log")
-    yield Figure("tinysns_master_voting", status.node in status.voters, "1 if it votes, by its own log")
-    yield Figure("tinysns_master_last_index", status.last_index, "Index of the newest entry in its log")
-    yield Figure("tinysns_master_commit_index", status.commit_index, "Index of the newest entry known to be committed")
-    yield Figure("tinysns_master_applied_index", status.applied_index, "Index of the newest entry in its database")
-    yield Figure("tinysns_master_log_bytes", status.log_bytes, "Size of its log files on the disk")
-    yield Figure("tinysns_master_log_fsyncs_total", status.fsyncs, "Log writes that were synced to disk")
-    yield Figure("tinysns_master_log_fsync_seconds", status.fsync_usual_ms / 1000, "Recent duration of a log write")
+    yield Figure("tinysns_master_voters", len(status.voters), "Voters, according to its log")
+    yield Figure("tinysns_master_readers", len(status.learners), "Non-voting members, according to its log")
+    yield Figure("tinysns_master_voting", status.node in status.voters, "1 if it votes, according to its log")
+    yield Figure("tinysns_master_last_index", status.last_index, "Last index in its log")
+    yield Figure("tinysns_master_commit_index", status.commit_index, "Last index known to be committed")
+    yield Figure("tinysns_master_applied_index", status.applied_index, "Last index applied to its database")
+    yield Figure("tinysns_master_log_bytes", status.log_bytes, "Size of its log files")
+    yield Figure("tinysns_master_log_fsyncs_total", status.fsyncs, "Log writes synced to disk")
+    yield Figure("tinysns_master_log_fsync_seconds", status.fsync_usual_ms / 1000, "Recent log write latency")
     yield Figure("tinysns_master_disk_free_bytes", status.free_bytes, "Free space on the data disk")
     yield Figure("tinysns_master_disk_free_inodes", status.free_inodes, "Free inodes on the data disk")
     yield Figure("tinysns_master_proposed_writes_total", status.local_writes, "Writes accepted as the leader")
     yield Figure("tinysns_master_forwarded_writes_total", status.forwarded_writes, "Writes forwarded to the leader")
-    yield Figure("tinysns_master_pending_writes", status.pending_writes, "Writes accepted here and not committed yet")
+    yield Figure("tinysns_master_pending_writes", status.pending_writes, "Writes accepted here but not yet committed")
     yield Figure(
         "tinysns_master_reads_total",
         status.local_reads,
-        "Read barriers passed here: lists, pages, openings of timelines, health checks and deletions",
+        "Read barriers passed here: lists, pages, timeline opens, health checks and deletions",
     )
-    yield Figure("tinysns_master_open_timelines", status.open_streams, "Timelines that are open here")
-    yield Figure("tinysns_master_delivered_posts_total", status.posts_delivered, "Posts sent, once for each timeline")
+    yield Figure("tinysns_master_open_timelines", status.open_streams, "Timelines open here")
+    yield Figure("tinysns_master_delivered_posts_total", status.posts_delivered, "Posts sent, counted per timeline")
     yield Figure("tinysns_master_users", status.users, "Number of users")
-    yield Figure("tinysns_master_installed_states_total", status.snapshots_installed, "Snapshots that it installed")
+    yield Figure("tinysns_master_installed_states_total", status.snapshots_installed, "Snapshots installed")

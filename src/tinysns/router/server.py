@@ -63,15 +63,15 @@ class RoutingServer:
         """Return the Prometheus metrics."""
         table = self.routing.table
         masters = table.connected()
-        yield Figure("tinysns_router_masters", len(masters), "Masters that it can send clients to")
+        yield Figure("tinysns_router_masters", len(masters), "Masters it can route clients to")
         yield Figure(
             "tinysns_router_serving_masters",
             sum(m.state.serving for m in masters),
-            "Masters that it can send clients to, and that serve",
+            "Routable masters that serve clients",
         )
-        yield Figure("tinysns_router_readers", len(table.readers()), "Read replicas that it sends clients to")
+        yield Figure("tinysns_router_readers", len(table.readers()), "Read replicas it routes clients to")
         configured = sum(not member.votes for member in self._settings.members)
-        yield Figure("tinysns_router_configured_readers", configured, "Readers in its settings")
+        yield Figure("tinysns_router_configured_readers", configured, "Configured read replicas")
         yield Figure("tinysns_router_leader_known", table.leader != "", "1 if it knows the leader")
 
     async def stop(self) -> None:
