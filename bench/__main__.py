@@ -7,13 +7,13 @@ import click
 from chaos.command import run_cli
 
 _COMMANDS = {
-    "cluster": "Measure what a cluster costs, and how long its clients wait.",
-    "mix": "Measure a usual mix of calls, below and above the capacity.",
+    "cluster": "Measure a cluster's resource usage, latency and throughput.",
+    "mix": "Measure a mixed workload, below and above capacity.",
     "crowd": "Measure a cluster with many clients and a large graph of users.",
-    "scale": "Measure how reads grow with readers.",
-    "slow": "Measure slow masters, slow lines and lasting faults.",
-    "failover": "Measure kills of the leader in the lab, in turns with another commit.",
-    "peers": "Measure Tiny SNS beside etcd and NATS JetStream.",
+    "scale": "Measure how read throughput scales with read replicas.",
+    "slow": "Measure slow masters, slow networks and lasting faults.",
+    "failover": "Measure leader failover in the lab, compared with another commit.",
+    "peers": "Compare Tiny SNS with etcd and NATS JetStream.",
     "evaluation": "Run the assignment's evaluation, and write its page.",
     "figures": "Measure the figures in the docs, and write them there.",
 }

@@ -28,12 +28,12 @@ LOST = 1
 @click.option("--against", metavar="COMMIT", help="Build this commit, and compare it with your checkout.")
 @click.option("--only", type=click.Choice(NAMES), multiple=True, help="Run only this benchmark. Repeatable.")
 @click.option("--quick", is_flag=True, help="Measure only briefly, to check that the benchmarks work.")
-@click.option("--kills", type=click.IntRange(1), help="Kill the leader this often.  [default: 20, on loopback 40]")
+@click.option("--kills", type=click.IntRange(1), help="Kill the leader this many times.  [default: 20, on loopback 40]")
 @click.option("--rounds", type=click.IntRange(1), help="Measure in this many rounds.  [default: 1, on loopback 4]")
 @click.option(
     "--minutes", type=click.FloatRange(0.1), help="Run the benchmark `busy` for this many minutes.  [default: 10]"
 )
-@output_option("build/bench", "Write summary.json and the records of the run to this folder.")
+@output_option("build/bench", "Write summary.json and the records of the run to this directory.")
 def command(
     inventory: Path,
     loopback: bool,
@@ -45,13 +45,13 @@ def command(
     minutes: float | None,
     output: Path,
 ) -> None:
-    """Measure what a cluster costs, and how long its clients wait.
+    """Measure a cluster's resource usage, latency and throughput.
 
-    Many figures are also given in multiples of a baseline from the same run. `busy`, `frozen_python`,
+    Many figures are also given as multiples of a baseline from the same run. `busy`, `frozen_python`,
     `idle_stream_kib`, `overload`, `balanced_spread` and `deploy_fresh` run only if you name them with --only.
 
     Exit status: 4 the run could not start or finish, or a post was lost, duplicated or out of order. With --loopback,
-    such a post gives 1.
+    such a post exits with 1.
     """
     if against and not loopback:
         raise CannotRun("--against needs a cluster on this machine; use `make bench-loopback`")

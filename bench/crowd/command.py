@@ -43,7 +43,7 @@ def _size_option(
 @click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the scenarios work.")
 @click.option("--prepare", is_flag=True, help="Only generate the graphs that these scenarios need.")
 @click.option("--against", metavar="COMMIT", help="Also measure this commit's servers, and its library from 0.4.0 on.")
-@click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Run each scenario this often.")
+@click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Set the runs per scenario.")
 @_size_option("crowd", "Use this many clients in each scenario with faults, and in `delivery`.", alias="readers")
 @_size_option("many-clients", "Use this many clients in `many`.", alias="many-readers")
 @_size_option(
@@ -52,7 +52,7 @@ def _size_option(
     " and timelines in `footprint` and `shared`.",
     alias="course-readers",
 )
-@_size_option("users", "Put this many users into the usual graph.", least=100)
+@_size_option("users", "Put this many users into the default graph.", least=100)
 @_size_option("state-users", "Put this many users into the graph of `state`.", least=100)
 @_size_option("large-users", "Put this many users into the graph of `large`.", least=100)
 @_size_option("seed", "Generate the graphs from this seed.", least=0)
@@ -62,9 +62,9 @@ def _size_option(
     type=click.IntRange(1),
     default=150,
     show_default=True,
-    help="Give up a scenario if one row takes longer. Rows of `large` get six times as long.",
+    help="Abort a scenario if one row takes longer. Rows of `large` get six times as long.",
 )
-@output_option("build/bench", "Keep crowd.json, the graphs and the clusters' data in this folder.", file_okay=False)
+@output_option("build/bench", "Keep crowd.json, the graphs and the clusters' data in this directory.", file_okay=False)
 def command(
     only: tuple[str, ...],
     large: bool,

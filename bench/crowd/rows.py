@@ -8,17 +8,17 @@ from bench.tables import cell
 CLIENTS_CPU = "clients' CPU s"  # a part of each "next post"; all clients share one process
 
 # The label of a row, with fields of Sizes, and its result, with the `value` and the parts of its measure.
-# "Next post" is the time from the fault until the last client has the next post.
+# "Delivery" is the time from the fault until the last client has the next post.
 ROWS = {
-    "idle": ("Extra CPU time of all servers for {crowd} idle Python clients", "{value} % of a core"),
-    "no_fault": ("Next post at {crowd} Python clients, no fault", "{value} s"),
-    "kill": ("Next post at {crowd} Python clients, leader killed", "{value} s"),
-    "stop": ("Next post at {crowd} Python clients, leader hangs", "{value} s"),
-    "standby": ("Next post at {crowd} Python clients, standby killed", "{value} s"),
-    "no_router": ("Next post at {crowd} Python clients, leader killed 5 s after the router", "{value} s"),
-    "course": ("Next post at {course_clients} course clients, leader killed", "{value} s"),
+    "idle": ("Extra CPU of all servers for {crowd} idle Python clients", "{value} % of a core"),
+    "no_fault": ("Delivery to {crowd} Python clients, no fault", "{value} s"),
+    "kill": ("Delivery to {crowd} Python clients, leader killed", "{value} s"),
+    "stop": ("Delivery to {crowd} Python clients, leader hangs", "{value} s"),
+    "standby": ("Delivery to {crowd} Python clients, standby killed", "{value} s"),
+    "no_router": ("Delivery to {crowd} Python clients, leader killed 5 s after the router", "{value} s"),
+    "course": ("Delivery to {course_clients} course clients, leader killed", "{value} s"),
     "many": (
-        "Next post at {many_clients} plain clients, leader killed",
+        "Delivery to {many_clients} plain clients, leader killed",
         "{s} s; the baseline connects them in {baseline s} s",
     ),
     "newest_20": ("CPU time for the newest 20 posts, following 20 users", "{value} ms; baseline: {baseline ms} ms"),
@@ -33,11 +33,11 @@ ROWS = {
         "{value} times the baseline's; {µs} µs",
     ),
     "fan_out": (
-        "Longest time without an answer during 10 posts to {open_timelines} timelines, as a share of that fan-out",
+        "Longest time without a response during 10 posts to {open_timelines} timelines, as a share of that fan-out",
         "{value} of {all ms} ms of CPU time",
     ),
     "long_pages": (
-        "Longest wait of a usual page beside 16 pages with {follows} follows, as a share of these",
+        "Maximum latency of a typical page while 16 pages with {follows} follows run, as a share of those",
         "{value} of {all ms} ms of CPU time",
     ),
     "many_follows": (
@@ -48,12 +48,12 @@ ROWS = {
     "catch_up": ("Extra memory while {course_clients} timelines catch up", "{value} MiB"),
     "written": ("Bytes written to SQLite per 100-byte post, with 64 writers", "{value}"),
     "memory": ("Memory of a master with {state_users} users", "{value} MiB; without users: {empty MiB} MiB"),
-    "start": ("Start of a master with {state_users} users", "{s} s; without users: {empty s} s"),
+    "start": ("Startup of a master with {state_users} users", "{s} s; without users: {empty s} s"),
     "large_memory": ("Memory of a master with {large_users} users", "{value} MiB"),
-    "large_calls": ("CPU time of a call, compared with {users} users", "at most {value} times as much"),
-    "large_kill": ("Next post at {crowd} plain clients, leader killed", "{value} s"),
+    "large_calls": ("CPU per request, compared with {users} users", "at most {value} times as much"),
+    "large_kill": ("Delivery to {crowd} plain clients, leader killed", "{value} s"),
     "large_backup": ("A backup", "{value} s for {follows} follows and {posts} posts"),
-    "large_rebuild": ("Rebuild of a master on an empty disk", "{value} s, with at most {peak MiB} MiB of memory"),
+    "large_rebuild": ("Rebuilding a master from an empty disk", "{value} s, with at most {peak MiB} MiB of memory"),
 }
 
 
@@ -63,5 +63,5 @@ def label_of(row: str, sizes: Mapping[str, float]) -> str:
 
 def result_of(row: str, entry: Entry) -> str:
     values = {name: number(value) for name, value in (entry.parts | {"value": entry.p50}).items()}
-    clients = f"; clients' CPU time: {values[CLIENTS_CPU]} s" if CLIENTS_CPU in values else ""
+    clients = f"; client CPU: {values[CLIENTS_CPU]} s" if CLIENTS_CPU in values else ""
     return cell(entry) if entry.failed else ROWS[row][1].format_map(values) + clients

@@ -25,8 +25,8 @@ _WINDOW_SECONDS = 6.0  # in shorter ones, the restarts leave two slow cores too 
 @click.command()
 @inventory_option()
 @local_option
-@click.option("--kills", type=click.IntRange(1), default=5, show_default=True, help="Kill each target this often.")
-@output_option(str(RECORDS), "Write the page, its picture and its measures to this folder.", file_okay=False)
+@click.option("--kills", type=click.IntRange(1), default=5, show_default=True, help="Set the kills per target.")
+@output_option(str(RECORDS), "Write the page, its picture and its measures to this directory.", file_okay=False)
 def command(inventory: Path, local: bool, kills: int, output: Path) -> None:
     """Evaluate a running cluster as the assignment asks, and write evaluation.md."""
     output.mkdir(parents=True, exist_ok=True)

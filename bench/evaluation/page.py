@@ -76,7 +76,7 @@ def _draw(path: Path, kills: Run) -> None:
         axes.set_yscale("log")
         axes.yaxis.set_major_formatter("{x:g}")
         axes.set_title(name, loc="left", fontsize=9)
-        axes.set_ylabel("to the follower, ms")
+        axes.set_ylabel("delivery latency, ms")
     rows[0].legend(lines.values(), lines, frameon=False, ncols=len(lines), loc="lower right", bbox_to_anchor=(1, 0.97))
     rows[-1].set_xlabel("seconds")
     figure.savefig(path, dpi=72, metadata={"Date": None})  # keeps the bitmap of the dots small

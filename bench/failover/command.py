@@ -81,12 +81,14 @@ class _Lab:
 
 @click.command()
 @click.option("--against", metavar="COMMIT", required=True, help="Compare with this commit, from 0.4.0 on.")
-@click.option("--turns", type=click.IntRange(1), default=3, show_default=True, help="Take so many turns of nine kills.")
-@output_option("build/bench", "Keep the table and the chaos reports in this folder.", file_okay=False)
+@click.option(
+    "--turns", type=click.IntRange(1), default=3, show_default=True, help="Run this many rounds of nine kills."
+)
+@output_option("build/bench", "Keep the table and the chaos reports in this directory.", file_okay=False)
 def command(against: str, turns: int, output: Path) -> None:
-    """Measure the downtime after kills of the leader, with the load of `make demo`, in turns with another commit.
+    """Measure leader failover under the load of `make demo`, alternating with another commit.
 
-    Run it as root on an idle machine. It builds two labs, and removes them again. To save the build, set LAB_BASE.
+    Run it as root on an idle machine. It builds two labs and removes them afterwards. To skip the build, set LAB_BASE.
     """
     checkouts = checkout.ours(), checkout.against(against, click.echo)
     folder, load = output.resolve() / "failover", ""

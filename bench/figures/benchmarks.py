@@ -36,14 +36,14 @@ def lab(result: Result) -> Iterator[Block]:
 
 def mix(result: Result) -> Iterator[Block]:
     found = result.results.measures
-    chart = f"![Answers per second, by the calls that are offered]({_MIX_CHART})"
+    chart = f"![Throughput by offered load]({_MIX_CHART})"
     yield Block(FIGURES, "mix", paragraphs(result.stamp.heading, mix_table.markdown(found), chart))
     few_ms, many_ms = found["newest_20"].p50, found["newest_2000"].p50
     share = (many_ms - few_ms) / (2000 - 20) * 100 / few_ms
     text = (
-        "A page needs one look-up for each follow. In the cluster of [the mix](#a-usual-mix-of-calls), it takes"
+        "A page needs one lookup per follow. On the [mixed workload](#mixed-workload)'s cluster, it takes"
         f" {number(few_ms)} ms with 20 follows, and {number(many_ms)} ms with 2,000.\n"
-        f"So count {1 + share:.1f} pages for 120 follows, and {share:.1f} more for each further 100."
+        f"Count {1 + share:.1f} pages for 120 follows, and {share:.1f} more per additional 100."
     )
     yield Block(FIGURES, "follows", text)
     shutil.copyfile(result.file.with_suffix(".svg"), FIGURES.with_name(_MIX_CHART))
@@ -68,7 +68,7 @@ def _crowd_table(result: Result, names: Sequence[str]) -> str:
 
 def scale(result: Result) -> Iterator[Block]:
     found = result.results
-    chart = f"![Deliveries and pages per second, by the number of read replicas]({_CHART})"
+    chart = f"![Read throughput by number of read replicas]({_CHART})"
     text = paragraphs(result.stamp.heading, scale_table.method(found), chart, _sizing(found))
     shutil.copyfile(result.file.with_suffix(".svg"), FIGURES.with_name(_CHART))
     yield Block(FIGURES, "scale", text)
@@ -90,10 +90,10 @@ def _sizing(found: Results) -> str:
     deliveries, pages, posts = round(2 * delivery, 2), round(page / 2, 2), round(post["standby"] / 10, 2)
     readers = math.ceil((deliveries + pages) / (0.5 - posts))
     return paragraphs(
-        table(("work", "CPU without a limit, ms", "on"), costs),
-        "For example, your users cause 2,000 deliveries, 500 pages and 100 posts a second:",
+        table(("work", "unthrottled CPU, ms", "on"), costs),
+        "For example, at 2,000 deliveries, 500 pages and 100 posts per second:",
         f"1. Deliveries take {deliveries:g} cores, and pages {pages:g}.\n"
-        f"2. Posts take {posts:g} cores of each standby or replica. Of half a core, {0.5 - posts:g} remain.\n"
+        f"2. Posts take {posts:g} cores on each standby or replica, leaving {0.5 - posts:g} of half a core.\n"
         f"3. For {deliveries + pages:g} cores, you need {readers} of these."
-        f" With the leader and one host for failures, that makes {readers + 2} hosts.",
+        f" Adding the leader and one spare makes {readers + 2} hosts.",
     )

@@ -60,7 +60,7 @@ def _result_options(command: Callable[..., None]) -> Callable[..., None]:
     path = click.Path(path_type=Path, exists=True)
     for name, part in reversed(PARTS.items()):
         flags = ("--lab", "--bench") if name == "lab" else (f"--{name}",)
-        help = f"Write the part `{name}` from this {part.result.name} or its folder, without measuring."
+        help = f"Write the part `{name}` from this {part.result.name} or its directory, without measuring."
         command = click.option(*flags, name, type=path, multiple=name == "crowd", help=help)(command)
     for name in EMPTY_PARTS:
         command = click.option(f"--{name}", type=path, hidden=True)(command)
@@ -71,15 +71,15 @@ def _result_options(command: Callable[..., None]) -> Callable[..., None]:
 @click.option(
     "--only", type=click.Choice([*PARTS, *EMPTY_PARTS]), multiple=True, help="Measure only this part. Repeatable."
 )
-@click.option("--again", is_flag=True, help=f"Write all results in {KEPT} again, without measuring.")
+@click.option("--again", is_flag=True, help=f"Rewrite the blocks from the results in {KEPT}, without measuring.")
 @_result_options
 @inventory_option()
 @click.option("-o", "--output", type=click.Path(dir_okay=False, path_type=Path), help="Copy docs/figures.md here.")
 def command(only: tuple[str, ...], again: bool, inventory: Path, output: Path | None, **paths: _OptionValue) -> None:
     """Measure the figures in the docs, and rewrite their blocks in the pages. Run it as root on an idle machine.
 
-    By default, all parts run but `million` and `hour`. The parts `peers`, `mix`, `crowd`, `million` and `scale` need a
-    machine without a running lab. For the others, the command starts the lab and deploys to it, unless it is running.
+    By default, all parts run except `million` and `hour`. The parts `peers`, `mix`, `crowd`, `million` and `scale` need
+    a machine without a running lab. For the others, the command starts the lab and deploys to it, unless it is running.
 
     A part fails if its chaos run was too busy to measure. `example` and `evaluation` fail after any warning.
     """

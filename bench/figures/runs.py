@@ -82,9 +82,10 @@ def _table_of_faults(rows: Mapping[str, Row]) -> str:
 
 
 def _explained(row: str) -> str:
-    """Return the name of a row, after the first sentence of its fault's description."""
+    """Return the name of a row, after the first sentence of its fault's description. The leader is implied."""
     description = kind_of(stored_kind(row.partition(" of ")[0])).description
-    return f"{description.partition('. ')[0].removesuffix('.')} (*{row}*)" if description else row
+    name = row.removesuffix(" of leader")
+    return f"{description.partition('. ')[0].removesuffix('.')} (*{name}*)" if description else row
 
 
 def _recovered(row: Row) -> str:
@@ -125,7 +126,7 @@ def evaluation(result: Result) -> Iterator[Block]:
         time, rate = measures[f"course_{way}_post_ms"], measures[f"course_{way}_posts_per_second"]
         rows.append((label, f"{number(time.p50)} ({number(time.p99)})", number(rate.p50)))
     rows.append(("Python client, in batches of 64", "", number(measures["posts_per_second"].p50)))
-    headings = "one author", "ms to a follower: median (p99)", "posts/s"
+    headings = "one author", "delivery latency, ms: median (p99)", "posts/s"
     yield Block(FIGURES, "evaluation", paragraphs(result.stamp.heading, table(headings, rows, numeric=True)))
 
 
@@ -136,7 +137,7 @@ def example(result: Result) -> Iterator[Block]:
     page = result.file.with_name("report.html")
     _take_picture(page, _EXAMPLE.with_suffix(".png"))
     shutil.copyfile(page, _EXAMPLE)
-    picture = "![A report: the verdict, a table of downtimes, and a time line](chaos-report.png)"
+    picture = "![A report: the verdict, a table of downtimes, and a chart of the run](chaos-report.png)"
     yield Block(CHAOS, "example", paragraphs(picture, f"`{result.stamp.command}` made this report."))
 
 

@@ -19,16 +19,16 @@ from chaos.command import output_option
 @click.command()
 @click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the benchmark works.")
 @click.option("--against", metavar="COMMIT", help="Also measure this commit's servers and library, from 0.6.0 on.")
-@click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Run the mix this often.")
+@click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Set the number of runs.")
 @click.option(
-    "--clients", type=click.IntRange(1), default=1, show_default=True, help="Divide the calls over so many clients."
+    "--clients", type=click.IntRange(1), default=1, show_default=True, help="Split the load over this many clients."
 )
-@output_option("build/bench", "Keep the results, the graph and the clusters' data in this folder.", file_okay=False)
+@output_option("build/bench", "Keep the results, the graph and the clusters' data in this directory.", file_okay=False)
 def command(quick: bool, against: str | None, rounds: int, clients: int, output: Path) -> None:
-    """Measure three masters on one core with a usual mix of calls, below and above their capacity.
+    """Measure three masters on one core with a mixed workload, below and above their capacity.
 
-    Of the calls, 60 % are pages of timelines, 27 % pages of authors, 10 % posts, 2 % follows and 1 % new timelines.
-    They arrive at random times, without waiting for answers. Answers a second are those of the last third of a phase.
+    The requests are 60 % timeline pages, 27 % author pages, 10 % posts, 2 % follows and 1 % new timelines. They arrive
+    at random times, without waiting for responses (open loop). Throughput is measured in the last third of each phase.
 
     Exit status: 4 the run could not start or finish.
     """

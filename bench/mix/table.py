@@ -8,7 +8,7 @@ from bench.results import Entry, Results, number
 from bench.tables import paragraphs, table
 from chaos.report.plots import COLOURS, new_figure
 
-_HEADINGS = ("load", "calls/s", "answers/s", "pages, ms", "posts, ms", "deliveries, ms", "CPU per answer, ms")
+_HEADINGS = ("load", "requests/s", "responses/s", "pages, ms", "posts, ms", "deliveries, ms", "CPU per response, ms")
 
 
 def markdown(measures: Mapping[str, Entry]) -> str:
@@ -20,11 +20,11 @@ def markdown(measures: Mapping[str, Entry]) -> str:
     failed = max(measures[f"{load}/failed writes and timelines"].max for load in LOADS)
     capacity = measures["capacity"]
     return paragraphs(
-        f"The capacity is {number(capacity.p50)} calls a second (runs: {capacity.runs})."
-        " Waits are the median (p99; maximum) of the answered calls.",
+        f"Capacity is {number(capacity.p50)} requests/s (runs: {capacity.runs})."
+        " Latencies are the median (p99; maximum) of served requests.",
         table(_HEADINGS, rows, numeric=True),
         f"{f'Up to {failed:g} writes or timelines' if failed else 'No write or timeline'} failed in a phase."
-        f" Pages had their usual wait {measures['recovery'].p50:g} s after the load had dropped.",
+        f" Page latency recovered {measures['recovery'].p50:g} s after the load dropped.",
     )
 
 
@@ -40,6 +40,6 @@ def draw(results: Results, file: Path) -> None:
         capacity = measures["capacity"].p50
         points = [(measures[f"{load}/offered"].p50, measures[f"{load}/answers"].p50) for load in [*LOADS][:-1]]
         axes.plot(*zip(*sorted([(capacity, capacity), *points]), strict=True), "o-", color=COLOURS[colour], label=label)
-    axes.set(xlabel="calls offered per second", ylabel="answers per second", xlim=(0, None), ylim=(0, None))
+    axes.set(xlabel="offered load, requests/s", ylabel="throughput, responses/s", xlim=(0, None), ylim=(0, None))
     axes.legend(frameon=False)
     figure.savefig(file, metadata={"Date": None})

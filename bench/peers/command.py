@@ -62,15 +62,15 @@ SYSTEMS = {
 @click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the benchmark works.")
 @click.option("--against", metavar="COMMIT", help="Also measure this commit's servers, and its library from 0.4.0 on.")
 @click.option(
-    "--rounds", type=click.IntRange(1), help="Run each workload this often.  [default: 3 for rates, otherwise 1]"
+    "--rounds", type=click.IntRange(1), help="Set the runs per workload.  [default: 3 for rates, otherwise 1]"
 )
-@output_option("build/bench", "Keep the results and the clusters' data in this folder.", file_okay=False)
+@output_option("build/bench", "Keep the results and the clusters' data in this directory.", file_okay=False)
 def command(
     only: Sequence[str], system: Sequence[str], quick: bool, against: str | None, rounds: int | None, output: Path
 ) -> None:
-    """Measure Tiny SNS, etcd and NATS JetStream in turns, with three nodes each on 127.0.0.1.
+    """Compare Tiny SNS with etcd and NATS JetStream in alternating runs, with three nodes each on 127.0.0.1.
 
-    This takes about ten minutes. Run it on an idle machine. A system whose server is not on the PATH is left out.
+    This takes about ten minutes. Run it on an idle machine. A system whose server is not on the PATH is skipped.
 
     Exit status: 1 a system lost or duplicated a post, 4 a workload could not start or finish.
     """

@@ -27,15 +27,15 @@ from chaos.command import output_option
     type=click.FloatRange(0.05, 1),
     default=Plan().cores,
     show_default=True,
-    help="Limit each master to so many cores.",
+    help="Limit each master to this many cores.",
 )
 @click.option("--clients", type=click.IntRange(1), metavar="N", help=f"Connect N clients.  [default: {Plan().clients}]")
 @click.option("--no-cgroups", is_flag=True, help="Compute the rates from CPU times, even if cgroups are available.")
 @click.option(
     "--against", metavar="COMMIT", help="Also measure the web workers with this commit's servers and library."
 )
-@click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Measure each rate this often.")
-@output_option("build/bench", "Keep the results, the graph and the clusters' data in this folder.", file_okay=False)
+@click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Set the samples per rate.")
+@output_option("build/bench", "Keep the results, the graph and the clusters' data in this directory.", file_okay=False)
 def command(
     quick: bool, cores: float, clients: int | None, no_cgroups: bool, against: str | None, rounds: int, output: Path
 ) -> None:
@@ -43,7 +43,7 @@ def command(
 
     The clients are a few web workers, and then a crowd with open timelines. All run on 127.0.0.1.
 
-    Each master gets the same small share of a core, as if it had a slow host of its own. This needs root, or a cgroup
+    Each master gets the same small share of a core, as if it had its own slow host. This needs root, or a cgroup
     with the CPU controller that you own. Otherwise, the rates are computed from CPU times.
 
     Exit status: 4 the run could not start or finish.

@@ -35,7 +35,7 @@ def markdown(results: Results) -> str:
     return paragraphs(
         method(results),
         _throughput(results),
-        f"Without a limit, a delivery costs the masters {delivery:.3f} ms of CPU time, and a page {page:.3f} ms.",
+        f"Unthrottled, a delivery costs the masters {delivery:.3f} ms of CPU time, and a page {page:.3f} ms.",
         _posts(results),
     )
 
@@ -52,7 +52,7 @@ def _throughput(results: Results) -> str:
                 "replicas": str(readers),
                 "per second (range; runs)": f"{one.p50:,.0f} ({one.min:,.0f} to {one.max:,.0f}; {one.runs})",
                 "units": "" if load in LOADS else f"{one.p50 / unit:.2f}",
-                "against one host fewer": f"{one.p50 / found[readers - 1].p50:.2f}x" if readers else "",
+                "compared with one host fewer": f"{one.p50 / found[readers - 1].p50:.2f}x" if readers else "",
                 "p99, s": f"{one.parts['p99 s']:.2f}",
                 "masters' CPU, ms": f"{one.parts['masters ms']:.2f}",
                 "quotas used": f"{one.parts['quota used']:.0%}",
@@ -63,7 +63,7 @@ def _throughput(results: Results) -> str:
             rows.append(cells)
     return paragraphs(
         table([*rows[0]], ([*cells.values()] for cells in rows), numeric=True),
-        f"A unit is {unit:,.0f} a second: {MANY_WORKERS} without a replica, in {results.commit[:12] or 'this run'}.",
+        f"A unit is {unit:,.0f} per second: {MANY_WORKERS} without a replica, in {results.commit[:12] or 'this run'}.",
     )
 
 
@@ -73,7 +73,7 @@ def _posts(results: Results) -> str:
         factor = f"{one.p50 / results.measures['post/0'].p50:.2f}x"
         others = (f"{one.parts[role]:.2f}" if role in one.parts else "" for role in ("standby", "reader"))
         rows.append(["single posts", str(readers), f"{one.p50:.2f}", factor, *others])
-    headings = ("CPU for a post", "replicas", "leader, ms", "against no replica", "a standby, ms", "a replica, ms")
+    headings = ("CPU per post", "replicas", "leader, ms", "compared with no replica", "a standby, ms", "a replica, ms")
     return table(headings, rows, numeric=True)
 
 
@@ -85,7 +85,7 @@ def draw(results: Results, file: Path) -> None:
             rates = {readers: one.p50 for readers, one in by_readers(results, load).items()}
             axes.plot([*rates], [*rates.values()], "o-", label=label)
         proportional = [rates[0] * (VOTERS + readers) / VOTERS for readers in rates]
-        axes.plot([*rates], proportional, "--", color="grey", label="in proportion to the hosts")
+        axes.plot([*rates], proportional, "--", color="grey", label="linear scaling")
         axes.set(title=f"{title} per second", xticks=[*rates], xlabel=f"read replicas added to {VOTERS} voters")
         axes.set_ylim(0, 1.05 * axes.get_ylim()[1])
         axes.legend(frameon=False, loc="lower right")

@@ -60,7 +60,7 @@ CASES = {
     ),
     "busy-disks": Case("fsync takes 400 ms on all hosts", partial(measure, faults.all_disks_slow)),
     "busy-writes": Case("16 sessions post at full speed", partial(measure, faults.write_load)),
-    "busy-cpu": Case("30 processes compute", partial(measure, faults.cpu_load)),
+    "busy-cpu": Case("30 CPU-bound processes", partial(measure, faults.cpu_load)),
     "crowd-router": Case("the router's host stops", partial(library.lost_host, has_router=True)),
     "crowd-other": Case("another host stops", partial(library.lost_host, has_router=False)),
     "line-2m": Case("400 KB of history at 2 Mbit/s", partial(library.history, 2000)),

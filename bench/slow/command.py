@@ -22,12 +22,12 @@ from chaos.traffic.helpers import with_death_signal
 _GROUPS = {name: name.partition("-")[0] for name in CASES}
 _SPARE_SECONDS = 300  # for a case, beside its fault
 _LEGEND = f"""\
-- ms: the usual wait before the fault / in its last third / the longest wait. The usual wait is a median over time.
-- recovered: the usual wait in the last third is at most {FACTOR:g} times that before the fault, plus {MARGIN_MS:g} ms.
-  The chaos report has the same rule. The seconds are the earliest instant from which the usual wait keeps this limit.
+- ms: typical latency before the fault / in its last third / the longest wait. Typical latency is a median over time.
+- recovered: typical latency in the last third is at most {FACTOR:g} times that before the fault, plus {MARGIN_MS:g} ms,
+  as in the chaos report. The seconds give the earliest time from which typical latency stays within this limit.
 - under 100 ms: like recovered, but the limit is at least 100 ms. Other work on the machine disturbs this less.
 - refusals: how often a master stopped serving. named: when `sns status` first had a problem with the host's name.
-- The status is polled twice a second. Seconds count from the moment at which the fault has its full strength."""
+- The status is polled twice a second. Seconds count from when the fault reaches full strength."""
 
 
 @click.command(epilog="\b\nCases:\n" + "\n".join(f"  {name:18}{case.text}" for name, case in CASES.items()))
@@ -36,19 +36,19 @@ _LEGEND = f"""\
     multiple=True,
     type=click.Choice([*dict.fromkeys(_GROUPS.values()), *CASES]),
     metavar="CASE",
-    help="Run only this case, or all with this first word. Repeatable.",
+    help="Run only this case, or all with this prefix. Repeatable.",
 )
 @click.option(
     "--seconds",
     type=click.FloatRange(1),
     default=30,
     show_default=True,
-    help=f"Let each fault last so long. To tell whether clients recover, give at least {MIN_SECONDS:g}.",
+    help=f"Set each fault's duration, in seconds. Detecting recovery needs at least {MIN_SECONDS:g}.",
 )
 @click.option("--against", metavar="COMMIT", help="Also measure the servers and library of this commit, from 0.4.0 on.")
-@output_option("build/bench", "Keep the tables and the clusters' logs in this folder.", file_okay=False)
+@output_option("build/bench", "Keep the tables and the clusters' logs in this directory.", file_okay=False)
 def command(only: Sequence[str], seconds: float, against: str | None, output: Path) -> None:
-    """Measure what clients wait with slow masters, slow lines and lasting faults, with four voters on 127.0.0.1.
+    """Measure client latency under slow masters, slow networks and lasting faults, with four voters on 127.0.0.1.
 
     Exit status: 4 a case could not start or finish.
     """

@@ -116,15 +116,15 @@ def test_the_mix_counts_late_answers_and_finds_the_end_of_long_waits(checkout: P
     assert run("--mix", ".").exception is None
     assert "| twice | 20 | 10 | 10 (10; 10) | none | none | 2 |" in read_block(FIGURES, "mix")
     assert "Up to 1 writes or timelines failed" in read_block(FIGURES, "mix")
-    assert "usual wait 2 s after" in read_block(FIGURES, "mix")
-    assert "0.5 more for each further 100" in read_block(FIGURES, "follows")
+    assert "latency recovered 2 s after" in read_block(FIGURES, "mix")
+    assert "0.5 more per additional 100" in read_block(FIGURES, "follows")
 
 
 def test_the_crowd_has_a_row_without_a_fault_and_the_cpu_time_of_its_clients(checkout: Path) -> None:
     found = entries([single("no_fault", 0.25, "s", {"clients' CPU s": 0.12})])
     Results(found, asdict(Sizes())).write(checkout / "crowd.json")
     assert run("--crowd", ".").exception is None
-    assert "no fault | 0.25 s; clients' CPU time: 0.12 s |" in read_block(FIGURES, "crowd")
+    assert "no fault | 0.25 s; client CPU: 0.12 s |" in read_block(FIGURES, "crowd")
 
 
 @pytest.mark.usefixtures("empty_picture")
@@ -159,7 +159,7 @@ def test_the_table_of_faults_refuses_a_row_of_one_sample(checkout: Path, targets
         assert "pause of standby has fewer than two samples" in found.output
         assert FIGURES.read_text() == (ROOT / FIGURES).read_text()
     else:
-        assert re.search(r"hangs .*pause of leader\S* \| 2 (\| 5\d \(5\d\) ){3}", read_block(FIGURES, "faults"))
+        assert re.search(r"hangs .*\(\*pause\*\) \| 2 (\| 5\d \(5\d\) ){3}", read_block(FIGURES, "faults"))
 
 
 @pytest.mark.usefixtures("empty_picture")
