@@ -359,3 +359,16 @@ def test_no_sequence_of_events_breaks_an_invariant() -> None:
     seen: dict[tuple[World, Watch], int] = {}
     _explore(World(), Watch(), 7, seen)
     assert len(seen) > 10_000
+
+
+@pytest.mark.parametrize(
+    ("has_come_up", "signal", "is_error"), [(True, "SIGKILL", False), (True, "SIGSEGV", True), (False, "SIGKILL", True)]
+)
+def test_a_crash_or_a_failed_start_is_an_error_but_a_kill_is_not(
+    has_come_up: bool, signal: str, is_error: bool
+) -> None:
+    story = Story().feed(Tick(100.0)).feed(Spawned(100.0, 7))
+    if has_come_up:
+        story.feed(Heartbeat(101.0, 7, 1, serving=True))
+    story.feed(Exited(102.0, Ended(kind="master", pid=7, signal=signal)))
+    assert [action.is_error for action in story.actions if isinstance(action, Log)] == [is_error]

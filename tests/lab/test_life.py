@@ -4,6 +4,7 @@ This is the only deployed service of `.ci/run`. A check that needs a deploy of i
 """
 
 import json
+import re
 import shutil
 from collections.abc import Callable
 from pathlib import Path
@@ -42,6 +43,7 @@ def test_a_cluster_loses_no_post_in_its_whole_life(lab: Lab, tmp_path: Path, ste
 
         step("kill processes")
         assert logged(service, "err") == []
+        assert [line for line in logged(service, "warning") if re.search("is stopping|server stop", line)] == []
         assert census.count_and_kill_the_leader(service.on, HOSTS, "tinysns") == 9
         warnings = "\n".join(logged(service, "warning"))
         assert [words for words in ("by SIGKILL", " leads in term ", "started a master") if words not in warnings] == []
@@ -66,7 +68,9 @@ def test_a_cluster_loses_no_post_in_its_whole_life(lab: Lab, tmp_path: Path, ste
         step("back up")
         acknowledged = load.traffic().acknowledged
         with load.undisturbed():
-            given = {"backup_folder": str(tmp_path / "my backups")} | from_facts(NAMES - USED["backup"])
+            given = {"backup_folder": str(tmp_path / "my backups")} | from_facts(
+                NAMES - USED["backup"] | {"backup_room"}
+            )
             play("playbooks/backup.yml", "-i", hosts, "-e", json.dumps(given)).succeeded()
         service.nothing_is_lost(load)
 

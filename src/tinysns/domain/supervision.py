@@ -33,6 +33,7 @@ SETTLED_SECONDS = 10.0
 # The delays before a restart after one crash, two crashes, ... in a row.
 BACK_OFF_SECONDS = (0.0, 0.1, 0.5, 1.0, 2.0, 5.0)
 KILL_SECONDS = 1.0  # the kernel ends a killed process within this time, unless the process waits for a disk
+_CRASH_SIGNALS = ("SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV", "SIGSYS")
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,7 +134,7 @@ class Log:
 
     what: str | Ended
     bad: bool = False
-    is_failed_start: bool = False  # the master has not got far enough to log the cause itself
+    is_error: bool = False  # a failed start or a crash, whose cause the master may not have logged itself
     is_recovery: bool = False  # it ends the story that a warning has begun
 
 
@@ -266,7 +267,7 @@ def _tick(rules: Rules, watch: Watch, event: Tick) -> Outcome:
     if is_failed_start:
         reason = f"did not come up within {rules.start_seconds:g} s"
     killed = replace(watch, phase=Phase.KILLED, killed_at=event.at)
-    log = Log(f"the master (pid {watch.pid}) {reason}: SIGKILL", bad=True, is_failed_start=is_failed_start)
+    log = Log(f"the master (pid {watch.pid}) {reason}: SIGKILL", bad=True, is_error=is_failed_start)
     return killed, (Kill(watch.pid), log)
 
 
@@ -310,7 +311,7 @@ def _has_process(rules: Rules, watch: Watch, event: Spawned | Adopted) -> Outcom
 
 
 def _start_failed(rules: Rules, watch: Watch, event: StartFailed) -> Outcome:
-    log = Log(f"cannot start the master: {event.why}", bad=True, is_failed_start=True)
+    log = Log(f"cannot start the master: {event.why}", bad=True, is_error=True)
     if watch.stop_by is not None:
         return replace(watch, phase=Phase.FINISHED), (log, Finish())
     later = event.at + max(rules.restart_delay_seconds, BACK_OFF_SECONDS[-1])
@@ -355,8 +356,8 @@ def _exited(rules: Rules, watch: Watch, event: Exited) -> Outcome:
         return replace(gone, phase=Phase.FINISHED), (Log(ended), Finish())
     delay_seconds = max(rules.restart_delay_seconds, _back_off_seconds(crashes, ended))
     gone = replace(gone, next_start_at=event.at + delay_seconds)
-    is_failed_start = not watch.heartbeat_seen and ended.status != USAGE_STATUS
-    log = Log(structs.replace(ended, next_start_seconds=delay_seconds), bad=True, is_failed_start=is_failed_start)
+    is_error = ended.signal in _CRASH_SIGNALS or (not watch.heartbeat_seen and ended.status != USAGE_STATUS)
+    log = Log(structs.replace(ended, next_start_seconds=delay_seconds), bad=True, is_error=is_error)
     if delay_seconds > 0:
         return gone, (log,)
     started, start = _start(gone)

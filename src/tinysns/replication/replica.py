@@ -23,7 +23,7 @@ import raftnode
 from tinysns.domain import pace
 from tinysns.domain.events import Elected, FirstCommit
 from tinysns.domain.levels import ALL_NUMBERED, LevelTooLow
-from tinysns.domain.problems import Problem
+from tinysns.domain.problems import Code, Problem
 from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post, stand_in
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
@@ -471,7 +471,8 @@ class Replica:
         self._problems.contact(self.view.leader, bool(self._wanted_index))
         before, self._refusal = self._refusal, self._problems.refusal
         if self._refusal and not before:
-            log.warning("refusing clients: %s", self._refusal.sentence)
+            in_journal = logging.INFO if self._refusal.code == Code.STOPPING else logging.WARNING
+            log.warning("refusing clients: %s", self._refusal.sentence, extra={"journal_level": in_journal})
             error = NotServing(self._refusal.sentence)
             self._pending.fail_waiters(error)
             self._reads.fail(error)

@@ -120,12 +120,13 @@ def set_up_logging(name: str) -> None:
     grpc_log = logging.getLogger("grpc._cython.cygrpc")
     grpc_log.addFilter(_is_not_a_failed_send)  # first, so that such lines do not use up the limit
     grpc_log.addFilter(LogLimit(grpc_log))
+    grpc_log.addFilter(_mark_orderly_stop)
 
 
 class _JournalHandler(logging.Handler):
     """Derives the priority from the level, or from `extra={"journal_level": ...}`.
 
-    That key is for lines that `journalctl -p` must find, but that `sns why` and `sns logs` must not flag.
+    That key changes what `journalctl -p` finds, but not what `sns why`, `sns logs` and log files show.
     """
 
     def emit(self, record: logging.LogRecord) -> None:
@@ -144,6 +145,13 @@ def _is_not_a_failed_send(record: logging.LogRecord) -> bool:
     No interceptor sees this error: gRPC sends a unary response, the status and its own refusals outside the handler.
     """
     return not (record.exc_info and type(record.exc_info[1]).__name__ == "ExecuteBatchError")  # a private class
+
+
+def _mark_orderly_stop(record: logging.LogRecord) -> bool:
+    """gRPC warns of each stream that a stopping server closes, which is no problem for an administrator."""
+    if "due to server stop" in record.getMessage():
+        record.journal_level = logging.INFO
+    return True
 
 
 async def _feed_watchdog() -> None:

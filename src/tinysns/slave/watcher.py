@@ -150,6 +150,6 @@ class Watcher:
 
 def _journal_level(line: rules.Log) -> int:
     """`journalctl -p err` shows why a master cannot start, and `-p warning` a kill together with the restart."""
-    if line.is_failed_start:
+    if line.is_error:
         return logging.ERROR
     return logging.WARNING if line.bad or line.is_recovery else logging.INFO
