@@ -22,6 +22,8 @@ def default_inventory() -> Path:
     if done.returncode != 0:
         raise CannotRun(f"ansible cannot read its configuration: {reason(done.stderr)}")
     (setting,) = (one for one in json.loads(done.stdout) if one.get("name") == "DEFAULT_HOST_LIST")
+    if setting["value"] in ([], [os.getcwd()]):  # an empty value; Ansible would run each executable in this directory
+        return LAB_INVENTORY
     if setting["origin"] == "default" and LAB_INVENTORY.exists():  # Ansible ignores a world-writable directory's file
         return LAB_INVENTORY
     sources = [Path(source.removeprefix(os.getcwd() + "/")) for source in setting["value"]]

@@ -46,7 +46,7 @@ def test_a_run_that_could_be_meant_for_the_lab_asks_for_the_inventory(command: s
     assert outcome(command).endswith("read inventory/mine.yml")
 
 
-@pytest.mark.parametrize("settings", ["inventory = ./inventory/../inventory/lab.yml", ""])
+@pytest.mark.parametrize("settings", ["inventory = ./inventory/../inventory/lab.yml", "inventory =", ""])
 def test_the_lab_needs_no_option_unless_ansible_has_other_hosts(settings: str) -> None:
     Path("ansible.cfg").write_text(f"[defaults]\n{settings}\n")
     assert outcome("run").endswith("read inventory/lab.yml")
@@ -56,6 +56,8 @@ def test_a_given_inventory_is_consent(tmp_path: Path, monkeypatch: pytest.Monkey
     assert outcome("run --inventory=~/hosts.yml") == f"read {tmp_path}/home/hosts.yml"
     monkeypatch.setenv("ANSIBLE_INVENTORY", "other.yml")
     assert outcome("run") == "read other.yml"
+    monkeypatch.setenv("ANSIBLE_INVENTORY", "")
+    assert outcome("run").endswith("read inventory/lab.yml")
 
 
 def test_several_inventories_are_not_reduced_to_one() -> None:
