@@ -74,7 +74,8 @@
       loop: >-
         {{ query('tinysns.cluster.importers') | map(attribute='warnings') | flatten
            + hostvars | tinysns.cluster.warnings(groups, query('ansible.builtin.varnames', '.'))
-           + invocation_evaluated.notes | default([]) }}
+           + ansible_play_hosts | map('extract', hostvars, 'invocation_evaluated') | map(attribute='notes', default=[])
+             | flatten | unique }}
       loop_control:
         label: "{{ item.split() | first }}"
       run_once: true

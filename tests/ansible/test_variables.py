@@ -21,6 +21,7 @@ from tests.ansible.test_playbooks import inventory
 VARIABLES = settings.playbook_variables()
 NAMES = {*settings.specifications(), *VARIABLES}
 OF_CHAOS = {"chaos_cluster", "power_off", "power_off_all", "power_on"}
+WITH_DEFAULTS = {name for name in VARIABLES if "default" in VARIABLES[name]}
 OF_ONE_PLAYBOOK = {
     "backup": {"backup_folder", "backup_room", "tinysns_config"},
     "collect_logs": {"collect_logs_folder", "collect_logs_since"},
@@ -48,7 +49,7 @@ def from_facts(names: set[str]) -> dict[str, object]:
 
 @pytest.mark.ansible
 @pytest.mark.parametrize("machine", ["oldest", "own", pytest.param("newest", marks=pytest.mark.downloads)])
-def test_each_used_setting_is_refused_if_it_cannot_be_evaluated(tmp_path: Path, machine: str) -> None:
+def test_each_used_setting_is_reported_if_it_cannot_be_evaluated(tmp_path: Path, machine: str) -> None:
     """By each playbook that reads it, or by sns-chaos. Host c is outside --limit, but a deploy needs its settings."""
     assert OF_CHAOS.union(*USED.values()) == NAMES
     valid = {"tinysns_metrics_ip": "{{ service_ip }}", "backup_room": "{{ tinysns_data | dirname }}"}
@@ -56,16 +57,18 @@ def test_each_used_setting_is_refused_if_it_cannot_be_evaluated(tmp_path: Path, 
     path = inventory(tmp_path, release_file="{{ release_root }}/release.zip", **valid)
     content = yaml.safe_load(path.read_text())
     content["all"]["hosts"]["b"] |= from_facts(NAMES)
-    content["all"]["hosts"]["c"] |= from_facts({"master_port"})
+    content["all"]["hosts"]["c"] |= {"master_port": "{{ port_of_c }}"}
     path.write_text(yaml.safe_dump(content))
     programs = BIN if machine == "own" else programs_of(machine)
 
-    for playbook in [name for name in USED if USED[name]] if machine == "own" else ["upgrade"]:
+    for playbook in [name for name in USED if USED[name] - WITH_DEFAULTS] if machine == "own" else ["upgrade"]:
         outcome = play(f"playbooks/{playbook}.yml", "-i", str(path), "--limit=a,b", programs=programs)
-        assert (outcome.status, outcome.output.count("PLAY [")) == (2, 2), outcome.output
         sentence = r"(\w+): (\w+) cannot be evaluated, because \w+ is undefined\. The playbooks gather no facts"
-        expected = {("b", name) for name in USED[playbook]} | {("c", name) for name in USED[playbook] & {"master_port"}}
+        warned = USED[playbook] & WITH_DEFAULTS if playbook in OF_ONE_PLAYBOOK else set()
+        expected = {("Warning" if name in warned else "b", name) for name in USED[playbook]}
+        expected |= {("c", name) for name in USED[playbook] & {"master_port"}}
         assert set(re.findall(sentence, outcome.prose)) == expected, playbook
+        assert (outcome.status, outcome.output.count("PLAY [")) == (2, 2), outcome.output
         assert "ansible_host" not in outcome.prose  # the cluster may have been deployed with facts
     with mock.patch("sys.executable", str(programs / "python")), pytest.raises(CannotRun) as raised:
         read_inventory(path)
@@ -76,10 +79,10 @@ def test_each_used_setting_is_refused_if_it_cannot_be_evaluated(tmp_path: Path, 
 
 @pytest.mark.ansible
 @pytest.mark.parametrize("playbook", ["collect_logs", "destroy", "start", "status", "stop"])
-def test_no_unused_setting_blocks_a_playbook(tmp_path: Path, playbook: str) -> None:
+def test_no_setting_blocks_a_playbook_that_can_do_without_it(tmp_path: Path, playbook: str) -> None:
     """tests/lab/test_life.py does the same with a backup and a restore, which need real hosts."""
-    unused = from_facts(NAMES - USED[playbook])
-    given = {"collect_logs_folder": str(tmp_path / "logs"), "destroy_confirm": "yes"} | unused
+    given = from_facts(NAMES - USED[playbook] | WITH_DEFAULTS) | {"collect_logs_folder": str(tmp_path / "logs")}
+    given |= {"destroy_confirm": "yes"} if playbook == "destroy" else {}
     hosts = StandIns(tmp_path, voters=1, masters="1", settings=given)
     hosts.run(f"playbooks/{playbook}.yml", "-e", json.dumps(from_facts({"service_ip"}))).outcome.succeeded()
 
@@ -107,13 +110,17 @@ def test_a_deploy_replaces_no_address_after_a_playbook_that_ignores_it(
 
 @pytest.mark.ansible
 def test_mistakes_on_the_command_line_are_refused_together(tmp_path: Path) -> None:
-    options = ("rotate_untill=introduce", "verify_seconds=5m", "remove_hosts=h4, h5", "backup_foldr=/x", "unused=a b")
+    options = ("rotate_untill=introduce", "verify_seconds=5m", "remove_hosts=h4, h5", "backup_foldr=/x")
+    options += ("unused=a b move_hosts=h4", "rotate_count=7", "ROTATE_TO=introduced", "replace_host: h3")
     path = inventory(tmp_path)
     outcome = play("playbooks/rotate_certificates.yml", "-i", str(path), *(f"-e{option}" for option in options))
     assert (outcome.status, outcome.output.count("PLAY [")) == (2, 2)
-    assert "did you mean rotate_until? If not, add -e rotate_until=retire." in outcome.prose
+    refused = re.findall(
+        r"(\w+) is not a setting; did you mean rotate_until\? If not, add -e rotate_until=retire", outcome.prose
+    )
+    assert set(refused) == {"rotate_untill", "ROTATE_TO"}
     assert "verify_seconds is 5m; it must be a number, 0 or more." in outcome.prose
-    assert """write -e '{"remove_hosts": "VALUE"}'""" in outcome.prose
+    assert set(re.findall(r"""write -e '{"(\w+)": "VALUE"}'""", outcome.prose)) == {"remove_hosts", "replace_host"}
     assert "Warning: backup_foldr is not a setting; did you mean backup_folder?" in outcome.prose
     assert "unused" not in outcome.prose
 
@@ -156,7 +163,7 @@ def test_a_tilde_is_the_home_directory_and_misplaced_backups_are_found(tmp_path:
     assert (home / "my logs/all.log").exists()
     assert [path.name for path in (current / "~").iterdir()] == ["backups"]
     for folder in (current / "~/backups", home / "$HOME"):
-        assert f"saved backups in {shlex.quote(str(folder))}" in outcome.prose.replace("''", "'")
+        assert shlex.quote(str(folder)) in map(str.strip, outcome.output.splitlines())
     assert not re.search(r"[\s'`](~|\$HOME)", outcome.output)  # no word that a shell would expand
 
 

@@ -32,14 +32,15 @@ def problem(name: str, value: object) -> str:
 def stray_files(places: Iterable[Path], in_use: Iterable[Path]) -> Iterator[str]:
     """Yield a sentence for each directory in `places` that has our files because its name was not expanded.
 
-    A sentence has only full paths, because `rm -r ~` would delete the home directory.
+    A sentence has only full paths, because `rm -r ~` would delete the home directory. It has several lines,
+    because Ansible then prints it as it is, and neither wraps it nor doubles its quotes.
     """
     used = {path.resolve() for path in in_use}
     for stray in sorted({path for place in places for path in place.resolve().glob("[~$]*") if not path.is_symlink()}):
         for kind, pattern in _SAVED_FILES.items():
             for folder in sorted({file.parent for file in stray.rglob(pattern)} - used):
                 yield (
-                    f"An earlier release has saved {kind} in {shlex.quote(str(folder))} by mistake. Move them out,"
-                    f" and then remove {shlex.quote(str(stray))} by this full path: its last part alone means another"
-                    " directory to a shell."
+                    f"An earlier release has saved {kind} in the wrong directory:\n  {shlex.quote(str(folder))}\n"
+                    "Move them out, and then remove this directory by its full path, with the quotes, because a shell"
+                    f" takes its name alone for another directory:\n  {shlex.quote(str(stray))}"
                 )
