@@ -195,7 +195,7 @@ def read_inventory(path: Path, ask_pass: bool = False, ask_become_pass: bool = F
             return query("ansible", hosts, "-i", str(path), *task, *for_vault, variables=variables)
 
     done = evaluate("router:masters:readers", _FACTS | _PASSWORDS | {"unevaluated": _UNEVALUATED})
-    for host, facts in _answers(done.stdout):
+    for host, facts in sorted(_answers(done.stdout), key=lambda answer: answer[0]):  # Ansible prints in any order
         if names := str(facts["unevaluated"]).split():
             raise CannotRun(_not_evaluated(host, names, evaluate(host, f"{{{{ {names[0]} }}}}").stdout))
     hosts = tuple(
