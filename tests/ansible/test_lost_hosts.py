@@ -10,6 +10,11 @@ from tests.storage.logs import empty_backup
 pytestmark = pytest.mark.ansible
 
 RESTART = '"state": "restarted"'
+# The oldest Ansible takes three times as long. For .ci/run, it repeats one test each of a removal, a replacement and a
+# destroy here, and of a restore in test_playbooks.py.
+oldest_only_in_long_tier = pytest.mark.parametrize(
+    "each_ansible", ["own", pytest.param("oldest", marks=pytest.mark.minutes)], indirect=True
+)
 
 
 def assert_no_run_gets_to(step: str, hosts: StandIns, *command: str) -> None:
@@ -31,6 +36,7 @@ def test_a_replacement_deletes_nothing(tmp_path: Path) -> None:
     assert_no_run_gets_to(DELETION, hosts, "playbooks/replace.yml", "-e", "replace_host=h3 replace_discard=yes")
 
 
+@oldest_only_in_long_tier
 @pytest.mark.usefixtures("each_ansible")
 def test_a_restore_creates_no_cluster(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=3, masters="123")
@@ -47,6 +53,7 @@ def test_new_files_cause_no_restart(tmp_path: Path, playbook: str) -> None:
     assert_no_run_gets_to(RESTART, hosts, f"playbooks/{playbook}.yml")
 
 
+@oldest_only_in_long_tier
 @pytest.mark.usefixtures("each_ansible")
 def test_destroy_keeps_the_ca_and_names_the_lost_host(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=3, masters="123")
@@ -67,6 +74,7 @@ def test_data_stays_unless_the_leader_confirms_the_removal(tmp_path: Path) -> No
     assert "h2 keeps its data" in run.outcome.errors
 
 
+@oldest_only_in_long_tier
 @pytest.mark.usefixtures("each_ansible")
 def test_no_change_of_members_follows_one_that_has_failed(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=7, masters="123", machines={"h4": 4}, broken={"m1": "--dismiss 5"})
@@ -100,6 +108,7 @@ def test_destroy_goes_on_without_a_reader_whose_sudo_is_broken(tmp_path: Path) -
     assert "CA kept" in run.outcome.prose
 
 
+@oldest_only_in_long_tier
 @pytest.mark.usefixtures("each_ansible")
 def test_a_host_whose_sudo_is_broken_is_removed_and_keeps_its_data(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=4, masters="123", machines={"h4": 4}, broken={"m4": ""})
