@@ -1,6 +1,6 @@
 """Injects faults into a running cluster while clients use it, and checks what the clients saw. See docs/chaos.md.
 
-The checks have a model of correct behaviour of their own, so that a bug in the service cannot hide itself.
+The checks have their own model of correct behaviour, but the runner shares the client and the definition of health.
 
 The folders are the steps of a run. Each imports only those below it (.importlinter).
 

@@ -124,7 +124,7 @@ _KINDS = {
     "disk-stall": Kind("Data disk writes and fsyncs hang."),
     "disk-slow": Kind("Data disk writes and fsyncs take up to 400 ms."),
     "memory": Kind(
-        "The slave and master run out of memory. Without swap, the kernel kills one.",
+        "The slave and master run out of memory. Swap is disabled, so the kernel kills one.",
         disconnects=Reach.UNIT,
         ends=Reach.UNIT,
         max_ends=math.inf,
