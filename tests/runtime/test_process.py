@@ -127,6 +127,7 @@ async def main(_):
     log.info("info %s", TEXT)
     log.warning("warning %s", TEXT)
     log.info("failover", extra={"journal_level": logging.WARNING})
+    logging.getLogger("grpc._cython.cygrpc").warning("Aborting method due to server stop.")
     log.error("error", exc_info=ValueError(TEXT))
     warnings.warn("deprecated " + TEXT)
     Leaves()
@@ -157,6 +158,7 @@ def test_each_line_in_the_journal_has_the_priority_of_its_message(tmp_path: Path
     assert max(map(len, lines)) < 48 * 1024  # journald would split it, and read a prefix in the rest
     priorities = {line[3:].rpartition(b": ")[2]: line[:3] for line in lines}
     expected = {b"info said": b"<6>", b"warning said": b"<4>", b"failover": b"<4>", b"deprecated said": b"<4>"}
+    expected |= {b"Aborting method due to server stop.": b"<6>"}
     assert priorities.items() >= (expected | {b"cannot start said": b"<3>"}).items()
     assert lines.count(b"<3>ValueError: said") == 4
 
