@@ -143,8 +143,8 @@ class RouterLink:
         return Problem(Code.ROUTER_REFUSES, f"{failed}: the certificates do not match")
 
     def _set_problem(self, problem: Problem) -> None:
-        if problem != self.problem:
-            log.error("%s", with_remedy(problem))
+        if problem != self.problem:  # the master runs, and a new one gets this until the deploy restarts the routers
+            log.error("%s", with_remedy(problem), extra={"journal_level": logging.WARNING})
         self.problem = problem
 
     async def _stream(self, channel: grpc.aio.Channel) -> None:
