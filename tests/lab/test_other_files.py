@@ -12,7 +12,7 @@ from tests.lab.own_lab import Lab
 from tests.lab.release_file import release_file
 from tests.lab.service import DATA, HOSTS, SLAVE, Service
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.lab, pytest.mark.minutes, pytest.mark.timeout(3600)]
 
 # The folders of the service, all folders that it has in them, and those that playbooks use beside them.
 FOLDERS = f"""{DATA} {DATA}/tinysns/ {DATA}/tinysns/log {DATA}/tinysns/state {DATA}/tinysns/state/0
