@@ -63,7 +63,7 @@ rotate_until:
   type: str
   choices: [introduce, retire]
   default: retire
-  also_valid: *unset
+  also_valid: ["", none, "n", f, "false", "no", "off", "0", all, complete, done, end, finish, full]  # every step
   is_safeguard: true
   description: >-
     Last step of `rotate_certificates.yml`: processes trust both CAs (`introduce`), or only the new one (`retire`)

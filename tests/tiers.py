@@ -4,7 +4,7 @@ A test or a file names its needs with the markers of NEEDS. Its tier is the last
 any. `@pytest.mark.tier("main")` moves a test into another tier on purpose. A file that imports the compiled member
 needs no marker: a quick run skips it.
 
-The tier `long` takes hours, so it has parts that run independently, each within 45 minutes. `--part` selects one.
+The tier `long` takes hours, so it has parts that run independently. `--part` selects one.
 
 Two guards keep slow tests out of `make test`. Unless a test names a need of a later tier, it fails
 

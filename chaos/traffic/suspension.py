@@ -15,7 +15,7 @@ from chaos.traffic.course_clients import StoppedFollower
 from chaos.traffic.helpers import Helper
 from chaos.traffic.processes import Traffic
 
-_DISCONNECTED = "found itself disconnected, as a fault of its router allows; the verdict checks that there was one"
+_DISCONNECTED = "was disconnected, which is allowed after a fault of its router"
 
 
 class Suspension:

@@ -128,7 +128,7 @@ def test_mistakes_on_the_command_line_are_refused_together(tmp_path: Path) -> No
 @pytest.mark.parametrize(
     ("name", "valid", "invalid"),
     [
-        ("rotate_until", ["introduce", "retire", "", None, False], ["introduced", "Introduce", "change", True]),
+        ("rotate_until", ["introduce", "retire", "all", "", None, False], ["introduced", "Introduce", "change", True]),
         ("upgrade_budget_ms", [0, 5000, "5000", "1e4", "10_000", 2.5, "99999999999\n"], ["10s", "10,000", "", -1]),
         ("verify_seconds", [0, "120", 1.5], ["5m", None, True]),
         ("skip_unreachable", [True, "yes", "1", "no", "n", "", None], ["y", "ture"]),
@@ -141,6 +141,13 @@ def test_mistakes_on_the_command_line_are_refused_together(tmp_path: Path) -> No
 def test_only_values_with_their_intended_effect_are_valid(name: str, valid: list, invalid: list) -> None:
     spec = (settings.specifications() | VARIABLES)[name]
     assert [value for value in valid + invalid if settings.value_problem(name, value, spec)] == invalid
+
+
+def test_an_existing_file_may_start_with_a_tilde(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("~old.db").touch()
+    assert local_paths.problem("restore_from", "~old.db") == ""
+    assert local_paths.resolve("~old.db").exists()
 
 
 def test_no_variable_of_our_own_tasks_looks_misspelled() -> None:

@@ -17,14 +17,19 @@ _SAVED_FILES = {"backups": "????????T??????Z*", "logs": "all.log"}
 
 def resolve(path: object) -> Path:
     """Return the absolute path. Symbolic links stay, because a CA folder is recognized by its name."""
-    return Path(os.path.expanduser(os.path.expandvars(str(path)))).absolute()
+    return Path(_expanded(path)).absolute()
+
+
+def _expanded(path: object) -> str:
+    return os.path.expanduser(os.path.expandvars(str(path)))
 
 
 def problem(name: str, value: object) -> str:
     """Return "", or why the value is no path."""
     if isinstance(value, (bool, list, dict)) or value == "":
         return f"{name} is '{value}'; it must be a path on this machine."
-    if (start := os.path.expanduser(os.path.expandvars(str(value))).partition("/")[0]).startswith(("~", "$")):
+    start = _expanded(value).partition("/")[0]
+    if start.startswith(("~", "$")) and not os.path.exists(start):  # a file can have a name such as ~old.db
         return f"{name} is '{value}', but this machine does not know {start}; write the full path."
     return ""
 
