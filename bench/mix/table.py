@@ -9,6 +9,7 @@ from bench.tables import paragraphs, table
 from chaos.report.plots import COLOURS, new_figure
 
 _HEADINGS = ("load", "requests/s", "responses/s", "pages, ms", "posts, ms", "deliveries, ms", "CPU per response, ms")
+_LABELS = {"half again": "back to half"}  # the names of LOADS are also keys in mix.json
 
 
 def markdown(measures: Mapping[str, Entry]) -> str:
@@ -16,7 +17,7 @@ def markdown(measures: Mapping[str, Entry]) -> str:
     for load in LOADS:
         offered, answers, cpu = (number(measures[f"{load}/{name}"].p50) for name in ("offered", "answers", "cpu"))
         waits = (_waits(measures[f"{load}/{name}"]) for name in ("pages", "posts", "deliveries"))
-        rows.append((load, offered, answers, *waits, cpu))
+        rows.append((_LABELS.get(load, load), offered, answers, *waits, cpu))
     failed = max(measures[f"{load}/failed writes and timelines"].max for load in LOADS)
     capacity = measures["capacity"]
     return paragraphs(
