@@ -11,10 +11,11 @@ import pytest
 from tinysns.domain.advice import Place, next_step
 from tinysns.domain.problems import Code, Problem
 from tinysns.operators.evidence import overview_of
-from tinysns.operators.health import HIDDEN_BY, findings_of
+from tinysns.operators.health import HIDDEN_BY, HIDDEN_BY_OBSERVER, findings_of
 from tinysns.operators.overview import Member, Role, Writes, overview
 from tinysns.operators.states import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 from tinysns.operators.status import ClusterStatus, state_in
+from tinysns.operators.symptoms import Kind
 from tinysns.wire.v1 import master_pb2
 
 
@@ -215,4 +216,15 @@ def test_a_master_that_serves_but_keeps_losing_its_leader_is_a_finding(host: str
 
 
 def test_no_symptoms_can_hide_each_other_and_leave_a_broken_cluster_without_a_finding() -> None:
-    graphlib.TopologicalSorter(HIDDEN_BY).prepare()  # raises CycleError
+    causes = {kind: HIDDEN_BY.get(kind, ()) + HIDDEN_BY_OBSERVER.get(kind, ()) for kind in Kind}
+    graphlib.TopologicalSorter(causes).prepare()  # raises CycleError
+
+
+@pytest.mark.parametrize(("refusing", "is_reported"), [("h3", False), ("h2", True)])
+def test_a_lost_connection_is_explained_only_by_the_master_at_its_end(refusing: str, is_reported: bool) -> None:
+    status, cause = World().status(), Problem(Code.REFUSING, "it refuses")
+    masters = tuple(replace(m, serving=False, cause=cause) if m.name == refusing else m for m in status.masters)
+    of_h2, *others = status.backup_routers
+    of_h2 = replace(of_h2, masters=tuple(m for m in of_h2.masters if m.name != "h3"))
+    problems = " ".join(replace(status, masters=masters, backup_routers=(of_h2, *others)).problems())
+    assert ("it refuses" in problems, "no connection to the master h3" in problems) == (True, is_reported)

@@ -6,11 +6,12 @@ A cluster is healthy if all processes respond and serve, one master leads, and t
 One fault usually has several symptoms, so the findings are made in four steps:
 
 1. Removed masters get one finding each, and their hosts are not examined further.
-2. symptoms.py lists every symptom of the other hosts, without regard to the others.
-3. `HIDDEN_BY` drops each symptom that another one explains. No other code suppresses a finding.
+2. symptoms.py classifies the state of each other process, and compares the processes that respond.
+3. A symptom is dropped if another one explains it. All precedence between symptoms is in the two tables below, with one
+   exception: playbooks go on despite a read replica's problem, so it never hides one that must stop them.
 4. The symptoms of one host are joined into one finding, which has the code of the first.
 
-A symptom is hidden only by another symptom, and the table has no cycle, so a cluster with any symptom has a finding.
+A symptom is hidden only by another symptom, and the tables have no cycle, so a cluster with any symptom has a finding.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -20,15 +21,21 @@ from tinysns.domain.problems import Code, Problem, problem
 from tinysns.operators.states import ClusterState, MasterState, RouterState
 from tinysns.operators.symptoms import Kind, Symptom, symptoms_of
 
-# A cause counts if it is on the symptom's `source` host, or concerns the whole cluster, even if it is hidden itself.
+_NOT_SERVING = (Kind.MASTER_CUT_OFF, Kind.MASTER_LACKS_LEADER, Kind.MASTER_NOT_SERVING)
+
+# Causes on the symptom's own host, or of the whole cluster. A cause counts even if it is hidden itself.
 HIDDEN_BY: Mapping[Kind, tuple[Kind, ...]] = {
     Kind.ROUTER_SILENT: (Kind.HOST_SILENT,),
     Kind.BACKUP_ROUTER_SILENT: (Kind.HOST_SILENT, Kind.SLAVE_SILENT),
-    Kind.ROUTER_LACKS_MASTER: (Kind.MASTER_CUT_OFF, Kind.MASTER_LACKS_LEADER),
-    Kind.SLAVE_AWAITS_MASTER: (Kind.MASTER_CUT_OFF, Kind.MASTER_LACKS_LEADER, Kind.MASTER_NOT_SERVING),
+    Kind.ROUTER_LACKS_MASTER: _NOT_SERVING,
+    Kind.SLAVE_AWAITS_MASTER: _NOT_SERVING,
     Kind.MASTER_LACKS_LEADER: (Kind.NO_LEADER,),
     Kind.REPLICA_LACKS_LEADER: (Kind.LEADERS_DIFFER,),
     Kind.READS_OVERLOADED: (Kind.WRITES_OVERLOADED,),  # queueing writes also delay the reads of other masters
+}
+# Causes on the host that has observed the symptom, such as a router's host that has lost its network.
+HIDDEN_BY_OBSERVER: Mapping[Kind, tuple[Kind, ...]] = {
+    Kind.ROUTER_LACKS_MASTER: (Kind.MASTER_CUT_OFF, Kind.MASTER_LACKS_LEADER),
 }
 
 
@@ -64,12 +71,11 @@ def findings_of(cluster: ClusterState) -> Iterator[Finding]:
 
 
 def _is_hidden(symptom: Symptom, symptoms: Sequence[Symptom], replicas: Sequence[str]) -> bool:
-    """Playbooks go on despite a read replica's problem, so it never hides one that must stop them."""
     return any(
-        cause.kind in HIDDEN_BY.get(symptom.kind, ())
-        and cause.host in ("", symptom.source or symptom.host)
-        and (symptom.spares_quorum or cause.host not in replicas)
+        cause.kind in table.get(symptom.kind, ()) and cause.host in ("", host)
+        for table, host in ((HIDDEN_BY, symptom.host), (HIDDEN_BY_OBSERVER, symptom.observer))
         for cause in symptoms
+        if symptom.spares_quorum or cause.host not in replicas
     )
 
 

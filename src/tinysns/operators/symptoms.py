@@ -37,7 +37,7 @@ class Symptom:
     kind: Kind = Kind.OTHER
     host: str = ""  # under which it is reported; empty: the whole cluster
     spares_quorum: bool = False  # see health.Finding
-    source: str = ""  # the host that has observed it, if that is another one
+    observer: str = ""  # the host that has observed it, if that is another one
 
 
 def symptoms_of(cluster: ClusterState) -> Iterator[Symptom]:
@@ -58,6 +58,7 @@ def symptoms_of(cluster: ClusterState) -> Iterator[Symptom]:
     if (leader := leader_of(cluster)) is not None:
         yield from _of_members(cluster, leader)
         yield from _of_followers(cluster, leader)
+    # Masters with a fault of their own come first, and those that only lack a leader come last.
     for master, slave in sorted(pairs, key=lambda pair: (pair[0].lacks_only_a_leader, pair[0].serving)):
         if not master.unreachable:
             yield from of_host(_name(master), _of_master(cluster, found, master))
@@ -184,10 +185,10 @@ def _of_reports(cluster: ClusterState, master: MasterState, slave: SlaveState) -
     name = _name(master)
     for cause in master.router_causes:
         yield Symptom(cause.told_as(f"the master {name} cannot report to a router: {cause.sentence}"))
-    for router in cluster.all_routers if master.serving else ():
+    for router in cluster.all_routers:
         if not router.unreachable and not any(m.connected and m.address == master.address for m in router.masters):
             sentence = f"{_title(cluster, router)} has no connection to the master {name}"
-            yield Symptom(problem(Code.CONTACT_MISSING, sentence), Kind.ROUTER_LACKS_MASTER, source=router.name)
+            yield Symptom(problem(Code.CONTACT_MISSING, sentence), Kind.ROUTER_LACKS_MASTER, observer=router.name)
     if slave.unreachable:
         return
     if slave.state != "serving":
