@@ -63,7 +63,9 @@ rotate_until:
   type: str
   choices: [introduce, retire]
   default: retire
-  also_valid: ["", none, "n", f, "false", "no", "off", "0", all, complete, done, end, finish, full]  # every step
+  also_valid:  # these run every step
+    ["", none, "n", f, "false", "no", "off", "0", never, retire, all, complete, completed, done, end, finish, finished,
+     full, last]
   is_safeguard: true
   description: >-
     Last step of `rotate_certificates.yml`: processes trust both CAs (`introduce`), or only the new one (`retire`)

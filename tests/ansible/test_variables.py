@@ -128,7 +128,8 @@ def test_mistakes_on_the_command_line_are_refused_together(tmp_path: Path) -> No
 @pytest.mark.parametrize(
     ("name", "valid", "invalid"),
     [
-        ("rotate_until", ["introduce", "retire", "all", "", None, False], ["introduced", "Introduce", "change", True]),
+        ("rotate_until", ["introduce", "retire", "Retire", "all", "", None, False], ["introduced", "Introduce", True]),
+        ("rotate_until", ["finished", "never"], ["change"]),
         ("upgrade_budget_ms", [0, 5000, "5000", "1e4", "10_000", 2.5, "99999999999\n"], ["10s", "10,000", "", -1]),
         ("verify_seconds", [0, "120", 1.5], ["5m", None, True]),
         ("skip_unreachable", [True, "yes", "1", "no", "n", "", None], ["y", "ture"]),
@@ -136,6 +137,7 @@ def test_mistakes_on_the_command_line_are_refused_together(tmp_path: Path) -> No
         ("remove_hosts", ["h4,h5", ["h4"], "", None], []),
         ("backup_folder", ["~/my backups", "$HOME/b", "../b", "", 2026], ["~nobody-here/b", "$NOT_SET/b", ["a"]]),
         ("pki_folder", ["~/pki", "my pki", "/srv/pki"], ["", None]),
+        ("release_file", ["~/release.tar", "", None, False], [True]),
     ],
 )
 def test_only_values_with_their_intended_effect_are_valid(name: str, valid: list, invalid: list) -> None:
@@ -148,6 +150,15 @@ def test_an_existing_file_may_start_with_a_tilde(tmp_path: Path, monkeypatch: py
     Path("~old.db").touch()
     assert local_paths.problem("restore_from", "~old.db") == ""
     assert local_paths.resolve("~old.db").exists()
+
+
+@pytest.mark.parametrize(("value", "warnings"), [("$NOT_SET/b", 1), ("./$NOT_SET/b", 0)])
+def test_backups_under_an_unset_variable_go_on_with_a_warning(tmp_path, monkeypatch, value, warnings) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path(value).mkdir(parents=True)
+    Path(value, "20261224T030000Z-17.db").touch()
+    assert local_paths.problem("backup_folder", value) == ""
+    assert len([*local_paths.stray_files([tmp_path], [value])]) == warnings
 
 
 def test_no_variable_of_our_own_tasks_looks_misspelled() -> None:

@@ -26,6 +26,8 @@ def _expanded(path: object) -> str:
 
 def problem(name: str, value: object) -> str:
     """Return "", or why the value is no path."""
+    if name == "release_file" and not value:  # such as `release_file: no`
+        return ""
     if isinstance(value, (bool, list, dict)) or value == "":
         return f"{name} is '{value}'; it must be a path on this machine."
     start = _expanded(value).partition("/")[0]
@@ -34,13 +36,15 @@ def problem(name: str, value: object) -> str:
     return ""
 
 
-def stray_files(places: Iterable[Path], in_use: Iterable[Path]) -> Iterator[str]:
+def stray_files(places: Iterable[Path], in_use: Iterable[object]) -> Iterator[str]:
     """Yield a sentence for each directory in `places` that has our files because its name was not expanded.
 
     A sentence has only full paths, because `rm -r ~` would delete the home directory. It has several lines,
     because Ansible then prints it as it is, and neither wraps it nor doubles its quotes.
+
+    `in_use`: the values of the settings. Their directories are fine, unless a value starts with an unset variable.
     """
-    used = {path.resolve() for path in in_use}
+    used = {resolve(path).resolve() for path in in_use if not _expanded(path).startswith("$")}
     for stray in sorted({path for place in places for path in place.resolve().glob("[~$]*") if not path.is_symlink()}):
         for kind, pattern in _SAVED_FILES.items():
             for folder in sorted({file.parent for file in stray.rglob(pattern)} - used):
