@@ -175,12 +175,13 @@
         msg:
           - "cluster   {{ restore_plan.cluster_id }}, {{ (restore_end.stdout | from_json).users }} users"
           - "old data  on each host: {{ restore_held.data }}/replaced-*"
-          - "next      {{ restore_again if restore_lost | length > 0 else restore_check }}"
-          - "then      run playbooks/backup.yml at once: restoring an earlier backup again could reuse positions"
+          - "next      {{ restore_again if restore_lost | length > 0 else restore_backup }}"
+          - "then      {{ restore_backup if restore_lost | length > 0 else restore_check }}"
       run_once: true
       when: not ansible_check_mode
       vars:
         restore_lost: "{{ groups['slaves'] | difference(ansible_play_hosts) }}"
         restore_again: "run this again when {{ restore_lost | join(', ') }} can be reached; the others serve"
+        restore_backup: "run playbooks/backup.yml at once: restoring an earlier backup again could reuse positions"
         restore_check: >-
           check the restored data, then remove the old data to free disk space

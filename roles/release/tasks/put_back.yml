@@ -10,7 +10,7 @@
     fail_msg: >-
       {{ inventory_hostname }} has nothing to go back to, and nothing was changed. Either
       {{ tinysns_config }}/previous.tar is missing, its release is incompatible with the running one, or the hosts
-      have changed since. finish_upgrade.yml deletes that file. See 'Upgrade' in docs/operations.md.
+      have changed since. finish_upgrade.yml and restore.yml delete that file. See 'Upgrade' in docs/operations.md.
     quiet: true
 
 - name: Announce a stop
