@@ -156,9 +156,8 @@ def test_an_existing_file_may_start_with_a_tilde(tmp_path: Path, monkeypatch: py
 def test_backups_under_an_unset_variable_go_on_with_a_warning(tmp_path, monkeypatch, value, warnings) -> None:
     monkeypatch.chdir(tmp_path)
     Path(value).mkdir(parents=True)
-    Path(value, "20261224T030000Z-17.db").touch()
     assert local_paths.problem("backup_folder", value) == ""
-    assert len([*local_paths.stray_files([tmp_path], [value])]) == warnings
+    assert len([*local_paths.unset_variables({"backup_folder": value})]) == warnings
 
 
 def test_no_variable_of_our_own_tasks_looks_misspelled() -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 SETTINGS = ("backup_folder", "collect_logs_folder", "pki_folder", "release_file", "restore_from")
@@ -36,15 +36,24 @@ def problem(name: str, value: object) -> str:
     return ""
 
 
+def unset_variables(values: Mapping[str, object]) -> Iterator[str]:
+    """Warn of each setting that `problem` accepts only because a directory has the name of its unset variable."""
+    for name, value in values.items():
+        start = _expanded(value).partition("/")[0]
+        if start.startswith("$") and os.path.exists(start):
+            yield (
+                f"{name} starts with {start}, which is not set, so files go to a directory with that literal name."
+                " Set the variable (also for cron), or write the full path."
+            )
+
+
 def stray_files(places: Iterable[Path], in_use: Iterable[object]) -> Iterator[str]:
     """Yield a sentence for each directory in `places` that has our files because its name was not expanded.
 
     A sentence has only full paths, because `rm -r ~` would delete the home directory. It has several lines,
     because Ansible then prints it as it is, and neither wraps it nor doubles its quotes.
-
-    `in_use`: the values of the settings. Their directories are fine, unless a value starts with an unset variable.
     """
-    used = {resolve(path).resolve() for path in in_use if not _expanded(path).startswith("$")}
+    used = {resolve(path).resolve() for path in in_use}
     for stray in sorted({path for place in places for path in place.resolve().glob("[~$]*") if not path.is_symlink()}):
         for kind, pattern in _SAVED_FILES.items():
             for folder in sorted({file.parent for file in stray.rglob(pattern)} - used):
