@@ -7,7 +7,7 @@ export ANSIBLE_CONFIG := $(CURDIR)/ansible.cfg
 WINDOWS ?= 12
 WINDOW_SECONDS ?= 8
 SEEDS ?= 0..2000
-LONG_PARTS := $(addprefix test-long-,local install laptop deploy faults)
+LONG_PARTS := $(addprefix test-long-,local install laptop pythons deploy faults)
 RUST := --manifest-path native/Cargo.toml
 # The defaults above are for the demos. Chaos runs get only the values that you set.
 is_set = $(filter-out file,$(origin $(1)))
@@ -118,8 +118,9 @@ test-local: setup-test  ## run the tests of all tiers that need no lab
 	scripts/run_tests local
 
 test-long-local: setup-test  ## run the long tests on local processes, and 1,800 simulated clusters
-test-long-install: setup-test  ## run the long tests that install packages: wheels, releases, images and the docs' commands
-test-long-laptop: setup-test  ## run the README's commands on a user's machine, and test the other Pythons
+test-long-install: setup-test  ## run the long tests that install packages: wheels, images, a bare system, the docs' commands
+test-long-laptop: setup-test  ## run the README's commands on a user's machine
+test-long-pythons: setup-test  ## run short tests with the Pythons that .ci/run skips, and the library's with eager tasks
 test-long-deploy: setup-test  ## run the long playbook tests in labs
 test-long-faults: setup-test  ## run the long fault tests in labs
 $(LONG_PARTS):
