@@ -6,7 +6,7 @@ A cluster is healthy if all processes respond and serve, one master leads, and t
 One fault usually has several symptoms, so the findings are made in four steps:
 
 1. Removed masters get one finding each, and their hosts are not examined further.
-2. symptoms.py classifies the state of each other process, and compares the processes that respond.
+2. symptoms.py classifies the state of every remaining process, and compares those that respond.
 3. A symptom is dropped if another one explains it. All precedence between symptoms is in the two tables below, with one
    exception: playbooks go on despite a read replica's problem, so it never hides one that must stop them.
 4. The symptoms of one host are joined into one finding, which has the code of the first.
