@@ -160,6 +160,15 @@ def test_backups_under_an_unset_variable_go_on_with_a_warning(tmp_path, monkeypa
     assert len([*local_paths.unset_variables({"backup_folder": value})]) == warnings
 
 
+@pytest.mark.parametrize(("in_use", "warnings"), [("$NOT_SET/backups", 0), ("./$NOT_SET", 0), ("backups", 2)])
+def test_no_warning_advises_to_remove_a_directory_in_use(tmp_path, monkeypatch, in_use, warnings) -> None:
+    monkeypatch.chdir(tmp_path)
+    for file in (Path("$NOT_SET/backups/20261224T030000Z-17.db"), Path("$NOT_SET/logs/all.log")):
+        file.parent.mkdir(parents=True)
+        file.touch()
+    assert len([*local_paths.stray_files([tmp_path], [in_use])]) == warnings
+
+
 def test_no_variable_of_our_own_tasks_looks_misspelled() -> None:
     """A playbook that imports another one checks the names again, when they include its results."""
     files = (*REPOSITORY.glob("playbooks/*.yml"), *REPOSITORY.glob("playbooks/parts/*.yml"))

@@ -52,13 +52,17 @@ def stray_files(places: Iterable[Path], in_use: Iterable[object]) -> Iterator[st
 
     A sentence has only full paths, because `rm -r ~` would delete the home directory. It has several lines,
     because Ansible then prints it as it is, and neither wraps it nor doubles its quotes.
+
+    A directory that contains a path of `in_use` is left out, because removing it would delete current files.
     """
     used = {resolve(path).resolve() for path in in_use}
     for stray in sorted({path for place in places for path in place.resolve().glob("[~$]*") if not path.is_symlink()}):
+        if any(folder.is_relative_to(stray) for folder in used):
+            continue
         for kind, pattern in _SAVED_FILES.items():
-            for folder in sorted({file.parent for file in stray.rglob(pattern)} - used):
+            for folder in sorted({file.parent for file in stray.rglob(pattern)}):
                 yield (
-                    f"An earlier release has saved {kind} in the wrong directory:\n  {shlex.quote(str(folder))}\n"
+                    f"These {kind} are in a directory whose name was not expanded:\n  {shlex.quote(str(folder))}\n"
                     "Move them out, and then remove this directory by its full path, with the quotes, because a shell"
                     f" takes its name alone for another directory:\n  {shlex.quote(str(stray))}"
                 )
