@@ -112,6 +112,7 @@ def test_a_deploy_replaces_no_address_after_a_playbook_that_ignores_it(
 def test_mistakes_on_the_command_line_are_refused_together(tmp_path: Path) -> None:
     options = ("rotate_untill=intro", "verify_seconds=5m", "remove_hosts=h4, h5", "backup_foldr=/x")
     options += ("unused=a b move_hosts=h4", "rotate_count=7", "ROTATE_TO=introduced", "replace_host: h3")
+    options += ("course_unit=introduce", "rotation_phase=introduce")
     path = inventory(tmp_path)
     outcome = play("playbooks/rotate_certificates.yml", "-i", str(path), *(f"-e{option}" for option in options))
     assert (outcome.status, outcome.output.count("PLAY [")) == (2, 2)
