@@ -77,6 +77,7 @@ PARTS = {
     ),
     "scale": Part(
         target="make bench-scale",
+        options='BENCH="--rounds 3"',
         result=_BENCH / "scale.json",
         more_files=(_BENCH / "scale.svg",),
         blocks=benchmarks.scale,
