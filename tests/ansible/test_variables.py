@@ -181,10 +181,11 @@ def test_no_variable_of_our_own_tasks_looks_misspelled() -> None:
 @pytest.mark.ansible
 def test_a_tilde_is_the_home_directory_and_misplaced_backups_are_found(tmp_path: Path) -> None:
     home, current = tmp_path / "my home", tmp_path / "my project"
-    for stray in (current / "~/backups", home / "$HOME"):
+    for stray in (current / "~/backups", home / "$HOME", current / "$NOT_SET/in use"):
         stray.mkdir(parents=True)
         (stray / "20261224T030000Z-17.db").touch()
-    hosts = StandIns(tmp_path, voters=1, masters="1", settings={"collect_logs_folder": "~/my logs"})
+    folders = {"collect_logs_folder": "~/my logs", "backup_folder": "$NOT_SET/in use"}
+    hosts = StandIns(tmp_path, voters=1, masters="1", settings=folders)
     with mock.patch.dict(os.environ, HOME=str(home)):
         outcome = hosts.run("playbooks/collect_logs.yml", current=current).outcome.succeeded()
     assert (home / "my logs/all.log").exists()
@@ -192,6 +193,7 @@ def test_a_tilde_is_the_home_directory_and_misplaced_backups_are_found(tmp_path:
     for folder in (current / "~/backups", home / "$HOME"):
         assert shlex.quote(str(folder)) in map(str.strip, outcome.output.splitlines())
     assert not re.search(r"[\s'`](~|\$HOME)", outcome.output)  # no word that a shell would expand
+    assert "NOT_SET" not in outcome.output
 
 
 def test_every_local_path_follows_the_one_rule() -> None:

@@ -63,6 +63,6 @@ def stray_files(places: Iterable[Path], in_use: Iterable[object]) -> Iterator[st
             for folder in sorted({file.parent for file in stray.rglob(pattern)}):
                 yield (
                     f"These {kind} are in a directory whose name was not expanded:\n  {shlex.quote(str(folder))}\n"
-                    "Move them out, and then remove this directory by its full path, with the quotes, because a shell"
-                    f" takes its name alone for another directory:\n  {shlex.quote(str(stray))}"
+                    "Move them out, and then remove the following directory by its full path, with the quotes, because"
+                    f" a shell takes its name alone for another directory:\n  {shlex.quote(str(stray))}"
                 )
