@@ -29,7 +29,7 @@ from chaos.report.tables import PROBED, Cell, downtimes, faults_of, longest_wait
 _Report: TypeAlias = Mapping[str, Any]
 
 _EXAMPLE = Path("docs/chaos-report.html")
-_PICTURE_PIXELS = "1120,830"
+_PICTURE_PIXELS = "1120,800"
 _PICTURE_SECONDS = 120.0
 MIN_FAULT_SECONDS = 15.0
 
