@@ -196,6 +196,13 @@ def test_a_tilde_is_the_home_directory_and_misplaced_backups_are_found(tmp_path:
     assert "NOT_SET" not in outcome.output
 
 
+@pytest.mark.ansible
+def test_an_invalid_folder_of_another_playbook_blocks_nothing(tmp_path: Path) -> None:
+    folders = {"collect_logs_folder": str(tmp_path / "logs"), "backup_folder": "no\0path"}
+    StandIns(tmp_path, voters=1, masters="1", settings=folders).run("playbooks/collect_logs.yml").outcome.succeeded()
+    assert (tmp_path / "logs/all.log").exists()
+
+
 def test_every_local_path_follows_the_one_rule() -> None:
     files = (*REPOSITORY.glob("playbooks/*.yml"), *REPOSITORY.glob("roles/*/*/*.yml"))
     text = "".join(file.read_text() for file in files)
