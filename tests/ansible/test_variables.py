@@ -167,7 +167,7 @@ def test_no_warning_advises_to_remove_a_directory_in_use(tmp_path, monkeypatch, 
     for file in (Path("$NOT_SET/backups/20261224T030000Z-17.db"), Path("$NOT_SET/logs/all.log")):
         file.parent.mkdir(parents=True)
         file.touch()
-    assert len([*local_paths.stray_files([tmp_path], [in_use])]) == warnings
+    assert len([*local_paths.stray_files([tmp_path], [Path(in_use).resolve()])]) == warnings
 
 
 def test_no_variable_of_our_own_tasks_looks_misspelled() -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 
 SETTINGS = ("backup_folder", "collect_logs_folder", "pki_folder", "release_file", "restore_from")
@@ -47,17 +47,17 @@ def unset_variables(values: Mapping[str, object]) -> Iterator[str]:
             )
 
 
-def stray_files(places: Iterable[Path], in_use: Iterable[object]) -> Iterator[str]:
+def stray_files(places: Iterable[Path], in_use: Collection[Path]) -> Iterator[str]:
     """Yield a sentence for each directory in `places` that has our files because its name was not expanded.
 
     A sentence has only full paths, because `rm -r ~` would delete the home directory. It has several lines,
     because Ansible then prints it as it is, and neither wraps it nor doubles its quotes.
 
-    A directory that contains a path of `in_use` is left out, because removing it would delete current files.
+    `in_use`: absolute paths without symbolic links. A directory that contains one is left out, because removing it
+    would delete current files.
     """
-    used = {resolve(path).resolve() for path in in_use}
     for stray in sorted({path for place in places for path in place.resolve().glob("[~$]*") if not path.is_symlink()}):
-        if any(folder.is_relative_to(stray) for folder in used):
+        if any(folder.is_relative_to(stray) for folder in in_use):
             continue
         for kind, pattern in _SAVED_FILES.items():
             for folder in sorted({file.parent for file in stray.rglob(pattern)}):
