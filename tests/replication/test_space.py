@@ -208,10 +208,10 @@ async def test_a_key_keeps_its_first_answer_whether_the_disks_are_full_or_not(tm
 async def test_tight_disks_keep_no_long_log_for_a_copy(tmp_path: Path, free, monkeypatch) -> None:
     """A copy needs room on its source. So on tight disks it may never end, and its log would fill them."""
 
-    asked = asyncio.Event()
+    requests = []
 
-    async def never(*_: object) -> None:
-        asked.set()
+    async def never(_sender, request, _write) -> None:
+        requests.append(request)
         await asyncio.Event().wait()
 
     async with running(tmp_path, compact_every_entries=10, keep_entries=5, election_ms=4000) as cluster:
@@ -226,15 +226,17 @@ async def test_tight_disks_keep_no_long_log_for_a_copy(tmp_path: Path, free, mon
 
         def entries(member: Member) -> int:
             status = member.replica.status()
-            return status.last - status.first
+            return status.last - status.first + 1
 
         await absent.kill()
         await write(30)
         await until(lambda: entries(leader) < 20, "the log begins after that of the absent member")
         monkeypatch.setattr(SnapshotSender, "send", never)
         await absent.start()
-        await until(asked.is_set, "it copies the database")
+        await until(lambda: requests, "it copies the database")
+        snapshot_index = requests[0].at_least_index
         await write(50)
+        await until(lambda: leader.replica.status().first > snapshot_index, "the log is compacted up to the snapshot")
         assert entries(leader) >= 50
         free.update(dict.fromkeys(free, 100 * MIB))
         await until(lambda: all(member.replica._compactor.space.is_tight for member in voters), "the disks are tight")
