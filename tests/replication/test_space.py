@@ -44,6 +44,11 @@ def everywhere(cluster: Cluster, condition: Callable) -> Callable[[], bool]:
     return lambda: all(condition(member) for member in cluster.alive)
 
 
+def has_room(member: Member) -> bool:
+    """A member can learn that the others have room before it measures its own disk, and then refuses writes."""
+    return not member.replica.is_short and not member.replica.no_space
+
+
 def texts(state: StateMachine) -> list[str]:
     lookups = Lookups(state)
     try:
@@ -159,7 +164,7 @@ async def test_a_limit_frees_full_disks_once_all_members_have_it(
         assert len(texts(cluster.members[1].state)) == 40
         await restart(cluster, 3)
         await until(everywhere(cluster, lambda m: texts(m.state) == ["37", "38", "39"]), "the old posts are gone")
-        await until(everywhere(cluster, lambda m: not m.replica.is_short and not m.replica.no_space), "there is room")
+        await until(everywhere(cluster, has_room), "there is room")
         assert (await cluster.members[1].write(6, 1, Post("ann", ("x",)))).outcome is Outcome.DONE
         await cluster.equal()
 
@@ -200,7 +205,7 @@ async def test_a_key_keeps_its_first_answer_whether_the_disks_are_full_or_not(tm
         assert await submit(Command(11, 2, post, key_session=98)) == stored
         refused = await submit(Command(11, 3, post, key_session=99))
         free["h1"] = free["h2"] = free["h3"] = 100_000 * MIB
-        await until(everywhere(cluster, lambda m: not m.replica.no_space), "all have space")
+        await until(everywhere(cluster, has_room), "all have space")
         assert await submit(Command(11, 4, post, key_session=99)) == refused
         assert (stored.outcome, refused.outcome) == (Outcome.DONE, Outcome.NO_SPACE)
 
