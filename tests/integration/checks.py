@@ -4,6 +4,7 @@ import asyncio
 
 import grpc
 
+from tests import waiting
 from tests.client.model import Model
 from tinysns.client import Client
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
@@ -43,6 +44,11 @@ async def digests_agree(cluster: LocalCluster) -> None:
 
     await until(at_one_position, "all masters at one position")
     assert len(found) == 1, f"the masters differ at one position: {found}"
+
+
+async def status_of(service: LocalCluster, name: str) -> master_pb2.MasterStatus:
+    """Return the status of a master, as soon as it has started."""
+    return await waiting.until(lambda: service.master_status(name), f"{name} starts", 120, pause_seconds=0.05)
 
 
 async def reported_deletions(client: Client, user: str, after_position: int, master: str) -> list[tuple[str, int]]:

@@ -68,8 +68,7 @@ async def test_starts_kills_snapshots_backups_and_a_restore_leave_only_listed_na
             (data / name).parent.mkdir(exist_ok=True)
             (data / name).write_text("mine")
         async with Traffic(service) as traffic:
-            service.kill_host(host)
-            await traffic.goes_on(100)
+            await traffic.leave_behind(host)
             service.revive_host(host)
 
             async def has_snapshot() -> bool:

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests import waiting
-from tests.integration.checks import digests_agree
+from tests.integration.checks import digests_agree, status_of
 from tests.integration.earlier_releases import assert_runs, neighbours, python, servers
 from tests.integration.keyed_traffic import KeyedTraffic, earlier_library
 from tests.integration.options import UNPATCHED
@@ -68,8 +68,7 @@ class Hosts:
         await assert_runs(self.service, name, release)
 
     async def status(self, name: str) -> MasterStatus:
-        """Return the status of a master, as soon as it has started."""
-        return await waiting.until(lambda: self.service.master_status(name), f"{name} starts", 120, pause_seconds=0.05)
+        return await status_of(self.service, name)
 
     async def lead_with(self, release: str, traffic: Traffic) -> str:
         """Hand over leadership until a master of the release has committed posts within one term. Return its host."""
@@ -89,18 +88,11 @@ class Hosts:
 
     async def install_with_snapshot(self, name: str, release: str, traffic: Traffic) -> None:
         """Keep the host down until the others have compacted the entries that it lacks, and start the release there."""
-        self.service.kill_host(name)
-        await traffic.goes_on()
-        others = [other for other in self.service.names if other != name]
-        missed = max([(await self.status(other)).commit_index for other in others])
-
-        async def compacted() -> bool:
-            return min([(await self.status(other)).first_index for other in others]) > missed
 
         async def installed() -> bool:
             return (await self.status(name)).snapshots_installed > 0
 
-        await until(compacted, f"the logs begin after index {missed}")
+        await traffic.leave_behind(name)
         await self.install(name, release, kill=True)
         await until(installed, f"{name} has installed a snapshot")
 

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import itertools
 
-from tests.integration.checks import digests_agree
+from tests.integration.checks import digests_agree, status_of
 from tinysns.local.local_cluster import LocalCluster, until
 
 PAUSE_SECONDS = 0.003
@@ -61,6 +61,18 @@ class Traffic:
             return len(self.acknowledged) >= goal and len(self.received) >= goal
 
         await until(reached, f"{posts} more posts")
+
+    async def leave_behind(self, host: str) -> None:
+        """Kill the host, and return once the others have compacted entries that it lacks, so it needs a snapshot."""
+        self._service.kill_host(host)
+        await self.goes_on()
+        others = [name for name in self._service.names if name != host]
+        missed = max([(await status_of(self._service, name)).commit_index for name in others])
+
+        async def compacted() -> bool:
+            return min([(await status_of(self._service, name)).first_index for name in others]) > missed
+
+        await until(compacted, f"the logs begin after index {missed}")
 
     async def __aexit__(self, kind: object, error: object, traceback: object) -> None:
         try:
