@@ -1,5 +1,5 @@
 # Finalizes the last upgrade, which enables all features of the release and rules out a rollback.
-# Earlier releases then cannot open the data. No process restarts, and all data stays.
+# If that raises the cluster's level, earlier releases cannot open the data. No process restarts, and all data stays.
 - name: Check the inventory and the hosts
   ansible.builtin.import_playbook: preflight.yml
 
