@@ -3,7 +3,7 @@
 import asyncio
 import itertools
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 import pytest
@@ -13,11 +13,16 @@ from chaos.hosts.status import observe
 from tinysns.cli import causes
 from tinysns.cli.status_table import problem_lines
 from tinysns.client import Unreachable
+from tinysns.codec import command_to_wire
 from tinysns.domain.advice import Place
 from tinysns.domain.problems import Code
+from tinysns.domain.writes import Command, Post
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 from tinysns.operators.health import findings_of
+from tinysns.rpc import calls
+from tinysns.rpc.tls import MASTER, opener_for_clients
 from tinysns.runtime.tasks import cancel
+from tinysns.wire.v1.sns_pb2 import DONE, Commands
 
 pytestmark = pytest.mark.cluster
 
@@ -92,13 +97,22 @@ async def test_too_many_writes_are_reported_without_advice_to_add_replicas(
     service.start()
     await service.ready()
 
-    async def write(name: str) -> None:
-        user = client.user(name)
-        await user.login()
-        while True:
-            await user.post(500 * [20 * "x"])
+    def messages(sessions: range) -> Iterator[Commands]:
+        """The library would validate and encode each post, so a busy machine would overload only this process."""
+        post = Post("ann", 500 * (20 * "x",))
+        message = Commands(commands=[command_to_wire(Command(session, 1, post)) for session in sessions])
+        for number in itertools.count(1):
+            for command in message.commands:
+                command.number = number
+            yield message
+
+    async def write(sessions: range) -> None:
+        async with opener_for_clients(service.ca, MASTER)(service.client_masters[service.names[0]]) as channel:
+            async for reply in calls.writes(channel)(messages(sessions), timeout=600):
+                assert {answer.outcome for answer in reply.answers} == {DONE}
 
     async def is_reported() -> bool:
+        await asyncio.sleep(1)  # leaves this process time to write
         status = await observe(inventory_of(service))
         if [finding.problem.code for finding in findings_of(status)] != [Code.WRITES_OVERLOADED]:
             return False
@@ -110,6 +124,7 @@ async def test_too_many_writes_are_reported_without_advice_to_add_replicas(
         return True
 
     async with service.client() as client, asyncio.TaskGroup() as group:
-        writers = [group.create_task(write(name)) for name in AUTHORS[:256]]
+        await client.user("ann").login()
+        writers = [group.create_task(write(range(first, first + 32))) for first in (100, 200, 300, 400)]
         await until(is_reported, "the status shows that writes queue", 120)
         await cancel(*writers)
