@@ -5,7 +5,7 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from tests.storage.logs import CLUSTER, Log, digest, entry, item_entry, state_at
@@ -13,7 +13,8 @@ from tinysns.domain.levels import NEWEST, OLDEST, ONE_LIMIT, REMOVALS
 from tinysns.domain.writes import Command, Login, Post
 from tinysns.storage.entries import Item, LevelRise
 from tinysns.storage.lookups import Lookups
-from tinysns.storage.retention import Expiry
+from tinysns.storage.retention import Expiry, Retention
+from tinysns.storage.schema import read_retention
 from tinysns.storage.state import StateMachine
 
 AUTHORS = ("ann", "bob", "cid")
@@ -46,6 +47,11 @@ def rows(machine: StateMachine) -> int:
         return int(database.execute("SELECT count(*) FROM posts").fetchone()[0])
     finally:
         database.close()
+
+
+def mark_position(machine: StateMachine) -> int:
+    with closing(sqlite3.connect(machine.database())) as database:
+        return Retention(*read_retention(database)).mark_position
 
 
 def posts(batches: list[tuple[str, int]], keep: int) -> tuple[list[str], list[Command]]:
@@ -119,24 +125,33 @@ def apply_item(machine: StateMachine, item: Item) -> None:
 
 
 @settings(max_examples=40, deadline=None)
-@given(BATCHES, st.sampled_from((0, 50)), st.integers(1, 40), LEVELS, st.data())
+@given(BATCHES, st.sampled_from((0, 50)), st.integers(1, 40), LEVELS, st.tuples(*3 * [st.integers(0, 60)]))
+@example([("ann", 7)] * 15, 0, 36, REMOVALS, (4, 4, 10))  # a mark comes between the plan and the expiry
 def test_a_new_or_lower_limit_applies_to_the_existing_posts(
-    batches: list[tuple[str, int]], before: int, keep: int, level: int, data: st.DataObject
+    batches: list[tuple[str, int]], before: int, keep: int, level: int, moments: tuple[int, ...]
 ) -> None:
     """Some posts already carry the limit when the expiry is planned, and more arrive until it is applied."""
     texts, commands = posts(batches, keep)
-    lowered, planned, applied = sorted(data.draw(st.integers(0, len(batches))) for _ in range(3))
+    lowered, planned, applied = sorted(moment % (len(batches) + 1) for moment in moments)
     commands[:lowered] = [command._replace(keep_posts=before) for command in commands[:lowered]]
     with state_at(level) as machine:
         begin(machine, before)
         apply_each(machine, commands[:planned])
         assert machine.needs_expiry(keep)
         expiry = machine.plan_expiry(keep)
+        mark = mark_position(machine)
         apply_each(machine, commands[planned:applied])
+        is_mark_overtaken = mark_position(machine) != mark
         apply_item(machine, expiry)
         # At the newest level, these posts could set no mark of the new limit. They stay until the second one.
-        late = sum(size for _, size in batches[planned:applied]) if level == NEWEST else 0
+        late = sum(size for _, size in batches[planned:applied])
+        if level < ONE_LIMIT:  # they can set a mark, which replaces that of the expiry: older posts stay until the next
+            late = min(late, keep) if is_mark_overtaken else 0
+        marks = set()  # the one that the expiry has left, and later ones
         for done in range(applied, len(commands) + 1):
+            marks.add(mark_position(machine))
+            if len(marks) > (1 if level < ONE_LIMIT else 2):
+                late = 0
             written, kept = texts[: sum(size for _, size in batches[:done])], seen(machine)
             assert kept == written[len(written) - len(kept) :]
             assert min(len(written), keep) <= len(kept) <= (keep if done == planned else 2 * (keep + 7) + late)

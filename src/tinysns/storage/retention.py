@@ -7,6 +7,9 @@ Two log items change the limit. A post raises it if it carries a higher one (`Co
 lowers it (replication/retention_limit.py). Marks count only new posts, so the expiry also names the existing posts to
 drop. Below the level ONE_LIMIT, a mark is due by the limit that the post carries, as earlier releases apply it.
 
+At any level, each post that arrives between the plan of an expiry and its entry can let one more post stay, at most
+until the second mark after that entry.
+
 All members drop posts at the same log entry, and no query sees them from there on. Their rows are deleted later, a few
 with each transaction, and SQLite uses the space again.
 """
