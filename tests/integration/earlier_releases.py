@@ -26,9 +26,10 @@ COMMITS = {
     "0.5.0": "518d9cc1",
     "0.6.0": "80bfb6b1",
     "0.7.0": "197c15ee",
+    "0.8.0": "e02ef3b8",
 }
 # An upgrade from these needs no stop: see OLDEST_NEIGHBOUR in describe_host.py.
-NEIGHBOURS = ("0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")
+NEIGHBOURS = ("0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0")
 _FOLDER = pythons.ROOT / "build/earlier-releases"
 _FILTER = {"filter": "data"} if hasattr(tarfile, "data_filter") else {}  # from Python 3.11.4 on
 

@@ -33,6 +33,7 @@ LEVELS = {
     "0.5.0": levels.ALL_NUMBERED,
     "0.6.0": levels.ALL_NUMBERED,
     "0.7.0": levels.ALL_NUMBERED,
+    "0.8.0": levels.ALL_NUMBERED,
 }
 BELOW_NEWEST_LEVEL = "0.4.0"  # the last release whose upgrade raises the level
 

@@ -55,6 +55,19 @@ def test_a_backup_of_an_earlier_release_restores_whole_and_can_be_salvaged(relea
         machine.check()
 
 
+def test_a_stored_backup_with_a_checksum_verifies_and_restores_whole(tmp_path: Path) -> None:
+    releases.unpack_backup("0.8.0", backup := tmp_path / "backup.db")
+    contents = backups.check(backup)
+    assert (contents.users, contents.follows, contents.posts, contents.has_checksum) == (46, 200, 651, True)
+    assert backups.prepare(tmp_path, backup, "new", 0) == contents
+    backups.begin(tmp_path, tmp_path / "state")
+    with closing(StateMachine.open(tmp_path / "state", "new")) as machine, closing(Lookups(machine)) as lookups:
+        machine.check()
+        for name, user in releases.users("0.8.0-backup").items():
+            found = lookups.newest(name, 1000).posts
+            assert sorted((post.position, post.text) for post in found) == [(p.position, p.text) for p in user.timeline]
+
+
 @pytest.mark.parametrize("release", [one for one in releases.RELEASES if releases.details(one).post_keys])
 def test_a_state_of_an_earlier_release_keeps_or_gets_its_index_of_posts(release: str, tmp_path: Path) -> None:
     releases.unpack(release, tmp_path)

@@ -17,6 +17,7 @@ Some releases have two clusters. From 0.3.0 on, each has a reader (h4) and delet
     0.7.0           an index of the posts
     0.7.0-unindexed as 0.6.0-copying, with the index of the posts on every host except h4
     0.8.0           the format of 0.7.0
+    0.8.0-backup    as 0.7.0-unindexed. backup-0.8.0.db.xz is its backup, the first with a checksum
 
 record.py writes the files of a new release.
 """
@@ -35,6 +36,7 @@ from tinysns.client import Listing, TimelinePost
 RELEASES = (
     *("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys"),
     *("0.5.0", "0.5.0-commands", "0.6.0", "0.6.0-copying", "0.7.0", "0.7.0-unindexed", "0.8.0"),
+    "0.8.0-backup",
 )
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
@@ -113,6 +115,10 @@ def unpack(release: str, folder: Path) -> None:
                 path = folder.joinpath(*Path(member.name).parts[1:])
                 path.parent.mkdir(parents=True, exist_ok=True)
                 path.write_bytes(file.read())
+
+
+def unpack_backup(release: str, file: Path) -> None:
+    file.write_bytes(lzma.decompress((_HERE / f"backup-{release}.db.xz").read_bytes()))
 
 
 def users(release: str) -> dict[str, User]:
