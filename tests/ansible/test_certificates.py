@@ -59,6 +59,7 @@ def test_all_hosts_trust_each_other_at_every_step_of_a_ca_rotation(tmp_path: Pat
         for step in ("introduce", "change", "retire"):
             now = take("--step", step)
             assert all(believes(a, own) for a, _ in (before, now) for _, own in (before, now)), step
+            assert len({one.subject for one in now[0]}) == len(now[0]), "grpc-java trusts one CA for each subject"
             assert take("--step", step) == take() == now, step
             before = now
         assert len(now[0]) == 1

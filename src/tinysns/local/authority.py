@@ -27,6 +27,7 @@ import argparse
 import datetime
 import json
 import os
+import secrets
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -114,7 +115,7 @@ def _create_ca(folder: Path) -> None:
 
 def _new_ca(path: Path) -> x509.Certificate:
     key = ec.generate_private_key(ec.SECP256R1())
-    name = _name("Tiny SNS CA")
+    name = _name(f"Tiny SNS CA {secrets.token_hex(4)}")  # of two trusted CAs with one subject, grpc-java keeps only one
     _write(path, _pem(key))
     return _builder(name, name, key.public_key(), signs=True).sign(key, hashes.SHA256())
 
