@@ -1,6 +1,7 @@
 """`sns play` chooses its ports and hosts, and leaves nothing behind. tests/test_package.py runs what it prints."""
 
 import os
+import re
 import signal
 import socket
 from contextlib import suppress
@@ -11,7 +12,8 @@ from click.testing import CliRunner
 
 from tests.play.running import Playground
 from tinysns.cli.play import play
-from tinysns.local.local_cluster import LocalCluster
+from tinysns.client import BlockingClient
+from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.local.ports import free_ports
 from tinysns.play import playground, registration
 from tinysns.runtime import discovery
@@ -39,6 +41,15 @@ def test_the_end_of_the_relay_ends_the_playground_with_one_line(capfd: pytest.Ca
         running.wait_until_nothing_is_left()
     (line,) = capfd.readouterr().err.splitlines()
     assert "relay" in line
+
+
+@pytest.mark.cluster
+def test_a_client_connects_with_the_printed_tls_address_and_ca() -> None:
+    with Playground("--hosts", "1") as running:
+        ((router, ca),) = re.findall(r"TLS, for tokens +(\S+) with the CA (.*)", running.output)
+        with BlockingClient(router, ca=ca, limits=HOWEVER_SLOW) as client:
+            client.user("cora").register("secret")
+            assert client.user("cora", token="secret").post("hello")
 
 
 def test_the_usual_ports_are_taken_only_if_they_are_free() -> None:

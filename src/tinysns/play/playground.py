@@ -235,7 +235,9 @@ def _print_instructions(cluster: LocalCluster, setup: Setup, sns: str, page: str
     if not cluster.router.endswith(f":{_USUAL_PORTS[0]}"):
         moved = f"Port {_USUAL_PORTS[0]} or {_USUAL_PORTS[1]} is in use, so the playground has other ports. "
     terminals = "Or type these in other terminals:"
+    tls = f"\n  TLS, for tokens              {cluster.client_routers[0]} with the CA {cluster.ca}"
     if setup.in_container:
+        tls = ""  # its ports are not published
         routers = f"Outside the container, `sns` and `Client()` need this:\n\n  SNS_ROUTERS={','.join(cluster.routers)}"
         terminals = f"{routers}\n\nInside the container, type these in other terminals:"
     text = f"""
@@ -245,7 +247,7 @@ def _print_instructions(cluster: LocalCluster, setup: Setup, sns: str, page: str
 
   Python and other languages   {cluster.router}   the router
   course clients               {cluster.router}   dialect {setup.dialect}
-  grpcurl -plaintext           {cluster.masters["h1"]}   the master of h1
+  grpcurl -plaintext           {cluster.masters["h1"]}   the master of h1{tls}
 
 {terminals}
 
