@@ -2,16 +2,25 @@
 
 import grpc
 import pytest
+from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
+from grpc_health.v1.health_pb2_grpc import HealthStub
+from grpc_reflection.v1alpha.reflection_pb2 import ServerReflectionRequest
+from grpc_reflection.v1alpha.reflection_pb2_grpc import ServerReflectionStub
 
+from bench.stub import channel_to
 from tests import certificates
 from tests.integration.methods import answers, certified
+from tests.service.support import fails
 from tests.sockets import listening
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.operators.status import cluster_status
 from tinysns.rpc.callers import ANYBODY, CALLERS, HOST
 from tinysns.rpc.channels import open_channel
 from tinysns.rpc.tls import opener_for_clients
+from tinysns.service.v1 import SERVICE
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
+from tinysns.wire.v1.sns_pb2 import LoginRequest, TimelineRequest
+from tinysns.wire.v1.sns_pb2_grpc import SnsStub
 
 pytestmark = pytest.mark.cluster
 
@@ -90,6 +99,34 @@ async def test_inner_ports_refuse_callers_without_a_certificate_of_this_cluster(
                 with pytest.raises(grpc.aio.AioRpcError) as refused:
                     await channel.unary_unary(HEALTH)(b"", timeout=60)
                 assert refused.value.code() is grpc.StatusCode.UNAVAILABLE
+
+
+async def test_health_checks_and_reflection_know_all_that_a_port_serves(service: LocalCluster) -> None:
+    for address in (service.router, service.masters["h1"], service.slaves["h1"]):
+        served = {method[1:].replace("/", ".") for method in await answers(open_channel(address))}
+        async with open_channel(address) as channel:
+            requests = (ServerReflectionRequest(file_containing_symbol=symbol) for symbol in (*served, "no.Such.One"))
+            found = [one async for one in ServerReflectionStub(channel).ServerReflectionInfo(requests)]
+            assert [one.HasField("file_descriptor_response") for one in found] == [*len(served) * [True], False]
+            health, names = HealthStub(channel), {method.rpartition(".")[0] for method in served}
+            for request in (HealthCheckRequest(service=name) for name in names):
+                assert (await health.Check(request)).status == HealthCheckResponse.SERVING
+                assert (await health.Watch(request).read()).status == HealthCheckResponse.SERVING
+            if SERVICE not in names:
+                await fails(health.Check(HealthCheckRequest(service=SERVICE)), "NOT_FOUND")
+
+
+async def test_a_router_names_the_masters_to_a_caller_of_sns(service: LocalCluster) -> None:
+    for channel, masters in (
+        (channel_to([service.router]), service.masters),
+        (opener_for_clients(service.ca, "router")(service.client_routers[1]), service.client_masters),
+    ):
+        async with channel:
+            known = await router_pb2_grpc.RouterStub(channel).GetMasters(router_pb2.MastersRequest(), timeout=60)
+            assert sorted(known.addresses) == sorted(masters.values())
+            sns = SnsStub(channel)
+            for call in (sns.Login(LoginRequest()), sns.Timeline(TimelineRequest()), sns.Write()):
+                assert await fails(call, "UNIMPLEMENTED", ",".join(known.addresses)) == ("NOT_A_MASTER", True)
 
 
 async def test_a_host_cannot_report_for_another_host(service: LocalCluster) -> None:

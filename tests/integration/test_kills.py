@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.course_clients import SNS, Stream, User
+from tests.integration.stub_traffic import stub_traffic
 from tests.integration.traffic import Traffic
 from tinysns.cli import why
 from tinysns.domain import pace
@@ -35,6 +36,15 @@ async def test_kills_of_the_leader_lose_and_duplicate_nothing(service: LocalClus
             assert after.pid != before.pid
             assert after.incarnation == before.incarnation + 1
             assert leading.term > before.term
+
+
+@pytest.mark.tier("main")
+async def test_kills_of_any_master_fail_no_call_of_a_generated_stub(service: LocalCluster) -> None:
+    async with stub_traffic(service) as traffic:
+        for kills_leader in (True, False, True):
+            leader = await service.leader()
+            service.kill_master(next(name for name in service.names if (name == leader) == kills_leader))
+            await traffic.goes_on()
 
 
 async def test_a_second_kill_in_the_pause_of_a_failover_loses_nothing(service: LocalCluster) -> None:

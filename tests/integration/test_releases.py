@@ -8,6 +8,7 @@ from contextlib import closing
 
 import pytest
 
+from bench.stub import channel_to
 from tests.integration.checks import digests_agree, reported_deletions
 from tests.integration.older_master import OLDER, OLDER_MASTER
 from tests.storage import releases
@@ -16,9 +17,11 @@ from tinysns.client._links import retry
 from tinysns.domain import levels
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 from tinysns.operators import members
+from tinysns.rpc.bearer import bearer
 from tinysns.rpc.tls import MASTER, opener_for_clients
 from tinysns.storage.layout import database_in_force
 from tinysns.wire.v1 import sns_pb2
+from tinysns.wire.v1.sns_pb2_grpc import SnsStub
 
 pytestmark = pytest.mark.cluster
 
@@ -71,6 +74,9 @@ async def check_answers(service: LocalCluster, client: Client, release: str, *de
         author = client.user(post.author, token=post.token)
         for _ in range(2):  # the first write goes alone; from level 5 on, the second one is numbered
             assert await author.post(post.texts, key=post.key) == post.position
+        async with channel_to(masters, service.ca) as channel:
+            request = sns_pb2.CreatePostRequest(author=post.author, texts=post.texts, key=post.key)
+            assert (await SnsStub(channel).CreatePost(request, metadata=bearer(post.token))).position == post.position
     for name, token in details.sign_ups:
         await client.user(name, token=token).register(token, new=True)  # only a repetition is not refused
     for name, user in releases.users(release).items():
@@ -122,7 +128,9 @@ async def post_and_delete(service: LocalCluster, client: Client, release: str) -
     service.revive_host(restarted)
     await service.leader()
     assert await client.history("u1", only=(service.client_masters[restarted],)) == [*timeline, second]
-    assert await client.delete_post("u3", second.position)
+    async with channel_to(service.masters.values()) as channel:
+        request = sns_pb2.DeletePostRequest(author="u3", position=second.position, key="key")
+        assert (await SnsStub(channel).DeletePost(request)).found
     await digests_agree(service)
     return [first, second]
 

@@ -10,18 +10,10 @@ from typing import ClassVar, TypeVarTuple
 
 from tinysns.domain.names import Refused
 from tinysns.domain.writes import (
-    NO_SPACE_SENTENCE,
-    Deletion,
-    Follow,
-    Login,
     Outcome,
-    Post,
-    Register,
-    Unfollow,
     Write,
-    user_of,
 )
-from tinysns.rpc.failures import denied
+from tinysns.rpc.failures import rejection
 
 _Arguments = TypeVarTuple("_Arguments")
 
@@ -126,20 +118,8 @@ def definite(reason: Reason, sentence: str) -> Definite:
 
 def refusal(write: Write, outcome: Outcome) -> Refusal | None:
     """Return the error for this outcome of a write, or None if the outcome is no error."""
-    match write:
-        case Login(user) | Post(user, _) | Register(user, _) | Deletion(user, _):
-            target, users = user, repr(user)
-        case Follow(user, target) | Unfollow(user, target):
-            users = f"{user!r} or {target!r}"
-    sentences = {
-        Outcome.UNKNOWN_USER: f"{users} has never logged in",
-        Outcome.ALREADY_FOLLOWING: f"{user!r} follows {target!r} already",
-        Outcome.NOT_FOLLOWING: f"{user!r} does not follow {target!r}",
-        Outcome.INVALID_TARGET: f"{user!r} cannot unfollow {target!r}: every user follows itself",
-        Outcome.DENIED: str(denied(user_of(write))),
-        Outcome.NO_SPACE: NO_SPACE_SENTENCE,
-    }
-    return Refusal(outcome, sentences[outcome]) if outcome in sentences else None
+    error = rejection(write, outcome)
+    return Refusal(outcome, str(error)) if error else None
 
 
 def require(check: Callable[[*_Arguments], object], *arguments: *_Arguments) -> None:

@@ -25,6 +25,7 @@ write that follows a new token in the log needs the new token. In the same way, 
 first write.
 """
 
+import json
 from dataclasses import dataclass
 from enum import IntEnum
 from hashlib import sha256
@@ -132,6 +133,23 @@ def check_write(write: Write) -> None:
 def user_of(write: Write) -> str:
     """Return the user who writes."""
     return write.author if isinstance(write, (Post, Deletion)) else write.user
+
+
+def session_of_key(write: Write, key: str) -> int:
+    """Return the session of a write with a key. Never change the result: stored keys would not match."""
+    fields: list[object] = [user_of(write), key]
+    match write:  # other writes add a list, which no text of a post can equal
+        case Post(_, texts):
+            fields += texts
+        case Follow(_, target):
+            fields.append(["follow", target])
+        case Unfollow(_, target):
+            fields.append(["unfollow", target])
+        case Register(_, token_sha256):
+            fields.append(["register", token_sha256.hex()])
+        case Deletion(_, position):
+            fields.append(["deletion", position])
+    return int.from_bytes(sha256(json.dumps(fields).encode()).digest()[:8]) or 1
 
 
 def stand_in(post: Post) -> Write:

@@ -142,8 +142,8 @@ class Master:
             node,
         )
         master_pb2_grpc.add_MasterServicer_to_server(service, server.handlers)
-        deletions = Deletions(replica, levels, services.reads, services.counters.requests, settings.hold_seconds)
-        server.handlers.add_generic_rpc_handlers((deletions.handlers(),))
+        deletions = Deletions(replica, levels, services, settings.hold_seconds)
+        deletions.add_to(server.handlers)
         plain = [settings.listen] if settings.plaintext else []
         await server.start(plain, (*services.names, _SERVICE), settings.me.tls)
         self._tasks.start("replica", replica.run())

@@ -41,7 +41,9 @@ class RoutingServer:
     async def start(self) -> None:
         """Return once the router accepts calls. Raise CannotStart."""
         addresses, handlers = Addresses(self._settings), self._server.handlers
-        router_pb2_grpc.add_RouterServicer_to_server(RouterService(self.routing, addresses), handlers)
+        service = RouterService(self.routing, addresses)
+        router_pb2_grpc.add_RouterServicer_to_server(service, handlers)
+        handlers.add_generic_rpc_handlers((service.redirections(),))
         handlers.add_generic_rpc_handlers((*course_routes.handlers(self.routing, addresses), *self.gateway.handlers()))
         names = (_OWN_SERVICE, *course_routes.CALLS, *self.gateway.names)
         plain = [self._settings.listen] if self._settings.plaintext else []

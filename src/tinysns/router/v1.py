@@ -9,13 +9,17 @@ import os
 import time
 from collections.abc import AsyncIterator
 
+import grpc
+
 from tinysns.router.addresses import Addresses, Translate
 from tinysns.router.policy import Routing
 from tinysns.router.reports import ReportRejected
-from tinysns.rpc.failures import AnyContext
+from tinysns.rpc.call_ends import Handler
+from tinysns.rpc.callers import ANYBODY, CALLERS
+from tinysns.rpc.failures import AnyContext, CallFailed
 from tinysns.rpc.tls import holder
 from tinysns.wire.v1 import router_pb2 as pb
-from tinysns.wire.v1 import router_pb2_grpc
+from tinysns.wire.v1 import router_pb2_grpc, sns_pb2
 
 # Masters only need to see that this router is alive, so it does not answer every report. After an election, all of them
 # report at once, while the processors are busy. This is just below the report interval of release 0.3.0.
@@ -89,8 +93,22 @@ class RouterService(router_pb2_grpc.RouterServicer):
             master.address = translate(master.address)
             master.state.leader, master.state.slave = translate(master.state.leader), translate(master.state.slave)
         found.routers[:] = map(translate, found.routers)
+        found.addresses[:] = (translate(member.address) for member in self._routing.settings.members)
         found.slaves.update({member.name: translate(member.slave) for member in self._routing.settings.members})
         return found
+
+    def redirections(self) -> grpc.GenericRpcHandler:
+        """Return handlers for the public methods of tinysns.v1.Sns, which tell the caller where to send them."""
+        sns = sns_pb2.DESCRIPTOR.services_by_name["Sns"]
+        methods = (method.name for method in sns.methods if CALLERS[f"/{sns.full_name}/{method.name}"] == ANYBODY)
+        handler: Handler = grpc.stream_stream_rpc_method_handler(self._redirect)  # it fits all kinds of calls
+        return grpc.method_handlers_generic_handler(sns.full_name, dict.fromkeys(methods, handler))
+
+    async def _redirect(self, _: object, context: AnyContext) -> None:
+        translate = self._addresses.for_client(context, "")
+        masters = ",".join(translate(member.address) for member in self._routing.settings.members)
+        sentence = f"this is a router; call tinysns.v1.Sns on the masters: {masters}"
+        raise CallFailed(grpc.StatusCode.UNIMPLEMENTED, "NOT_A_MASTER", sentence)
 
 
 def _translated(route: pb.Route, translate: Translate) -> pb.Route:

@@ -34,7 +34,8 @@ MAX_REQUEST_BYTES = 1024
 _TABLE = (
     (ANYBODY, "grpc.health.v1.Health", "Check Watch"),
     (ANYBODY, "grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo"),
-    (ANYBODY, "tinysns.v1.Sns", "Write Writes Timeline Timelines GetPosts GetUsers List DeletePost"),
+    (ANYBODY, "tinysns.v1.Sns", "Login Register Follow Unfollow CreatePost DeletePost Write Writes"),
+    (ANYBODY, "tinysns.v1.Sns", "Timeline Timelines GetPosts GetUsers List"),
     (ROUTER, "tinysns.v1.Sns", "HasTimeline"),
     (ANYBODY, "tinysns.v1.Router", "GetAvailable GetRoute Watch GetMasters"),
     (MASTER, "tinysns.v1.Router", "AddMaster DualPing"),

@@ -1,7 +1,7 @@
 """Create and read gRPC errors that carry google.rpc.ErrorInfo, which tells the client how to react.
 
 A definite failure had no effect. An indefinite one may have had an effect. Clients retry such a write only with the
-same session and number.
+same key, or session and number.
 """
 
 from collections.abc import Iterator
@@ -11,6 +11,8 @@ import grpc
 from google.protobuf import any_pb2
 from google.rpc import error_details_pb2, status_pb2
 from grpc_status import rpc_status
+
+from tinysns.domain.writes import NO_SPACE_SENTENCE, Follow, Outcome, Unfollow, Write, user_of
 
 DOMAIN = "tinysns"
 DEFINITE, INDEFINITE = "definite", "indefinite"
@@ -69,6 +71,30 @@ def denied(user: str) -> CallFailed:
     """Return the error for the use of a registered name without its token."""
     sentence = f"the name {user[:80]!r} is registered; send its token, or use another name"
     return CallFailed(grpc.StatusCode.PERMISSION_DENIED, "DENIED", sentence)
+
+
+def rejection(write: Write, outcome: Outcome) -> CallFailed | None:
+    """Return the error for this outcome of a write, or None if the outcome is no error."""
+    user = user_of(write)
+    target = write.target if isinstance(write, (Follow, Unfollow)) else None
+    match outcome:
+        case Outcome.UNKNOWN_USER:
+            users = f"{user!r} or {target!r}" if target else repr(user)
+            code, sentence = grpc.StatusCode.NOT_FOUND, f"{users} has never logged in"
+        case Outcome.ALREADY_FOLLOWING:
+            code, sentence = grpc.StatusCode.ALREADY_EXISTS, f"{user!r} follows {target!r} already"
+        case Outcome.NOT_FOLLOWING:
+            code, sentence = grpc.StatusCode.NOT_FOUND, f"{user!r} does not follow {target!r}"
+        case Outcome.INVALID_TARGET:
+            code = grpc.StatusCode.INVALID_ARGUMENT
+            sentence = f"{user!r} cannot unfollow {target!r}: every user follows itself"
+        case Outcome.NO_SPACE:
+            code, sentence = grpc.StatusCode.RESOURCE_EXHAUSTED, NO_SPACE_SENTENCE
+        case Outcome.DENIED:
+            return denied(user)
+        case _:
+            return None
+    return CallFailed(code, outcome.name, sentence)
 
 
 def passed_on(error: grpc.aio.AioRpcError) -> CallFailed:

@@ -15,6 +15,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeAlias, cast
 
 import grpc
+from google.protobuf.descriptor import FileDescriptor
+from google.protobuf.descriptor_pool import Default, DescriptorPool
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
@@ -43,6 +45,9 @@ MAX_CONNECTIONS = 20_000
 MIN_PING_SECONDS = 5.0
 # A client is disconnected if its host acknowledges no data for this long.
 VANISHED_SECONDS = 20.0
+# Clients that watch the health get this time to leave a server that stops. gRPC's core ends calls that arrive during
+# its shutdown with CANCELLED, which no retry policy should cover, because an overloaded master sends it too.
+LEAVE_SECONDS = 0.5
 _KEEPALIVE_SECONDS = 10.0
 _MAX_WAITING_SECONDS = 600
 
@@ -103,7 +108,7 @@ class Handlers:
 
 
 class Health(health_pb2_grpc.HealthServicer):
-    """The standard health service, only for the server as a whole (the service "").
+    """The standard health service, with one status for the server (the name "") and for each of its `services`.
 
     A watcher that does not read cannot delay the others. It could with the servicer of grpc_health, which holds a lock
     while it writes to watchers.
@@ -112,6 +117,8 @@ class Health(health_pb2_grpc.HealthServicer):
     def __init__(self) -> None:
         self._response = health_pb2.HealthCheckResponse(status=health_pb2.HealthCheckResponse.SERVING)
         self._changed = asyncio.Event()
+        self.services = {""}
+        self.watchers = 0
 
     def set_serving(self, serving: bool) -> None:
         response = health_pb2.HealthCheckResponse
@@ -122,19 +129,38 @@ class Health(health_pb2_grpc.HealthServicer):
     async def Check(
         self, request: health_pb2.HealthCheckRequest, context: _HealthContext
     ) -> health_pb2.HealthCheckResponse:
-        if request.service:
+        if request.service not in self.services:
             await context.abort(grpc.StatusCode.NOT_FOUND)
         return self._response
 
     async def Watch(self, request: health_pb2.HealthCheckRequest, context: _HealthContext) -> None:
         unknown = health_pb2.HealthCheckResponse(status=health_pb2.HealthCheckResponse.SERVICE_UNKNOWN)
         sent = None
-        while True:
-            changed, response = self._changed, unknown if request.service else self._response
-            if response != sent:
-                await context.write(response)
-                sent = response
-            await changed.wait()
+        self.watchers += 1
+        try:
+            while True:
+                changed, response = self._changed, self._response if request.service in self.services else unknown
+                if response != sent:
+                    await context.write(response)
+                    sent = response
+                await changed.wait()
+        finally:
+            self.watchers -= 1
+
+
+class _Symbols:
+    """The default descriptor pool, except that it also finds the file of a method, which ghz and grpcurl ask for."""
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(Default(), name)
+
+    def FindFileContainingSymbol(self, symbol: str) -> FileDescriptor:
+        file: FileDescriptor
+        try:
+            file = Default().FindFileContainingSymbol(symbol)
+        except KeyError:
+            file = Default().FindMethodByName(symbol).containing_service.file
+        return file
 
 
 class Server:
@@ -175,8 +201,10 @@ class Server:
 
         Raise CannotStart if an address or the certificates cannot be used. No port stays bound in that case.
         """
+        names = (*services, health.SERVICE_NAME, reflection.SERVICE_NAME)
+        self._health.services.update(names)
         try:
-            self._bind(addresses, (*services, health.SERVICE_NAME, reflection.SERVICE_NAME), tls_address)
+            self._bind(addresses, names, tls_address)
         except BaseException:
             for port in self._ports:  # gRPC frees only the ports of a server that has started
                 await port.start()
@@ -203,7 +231,7 @@ class Server:
         options = (*self._options, ("grpc.max_allowed_incoming_connections", connections))
         port = grpc.aio.server(interceptors=self._interceptors, options=options, maximum_concurrent_rpcs=MAX_CALLS)
         self.handlers.add_to(port)
-        reflection.enable_server_reflection(names, port)
+        reflection.enable_server_reflection(names, port, cast(DescriptorPool, _Symbols()))
         try:
             number = port.add_secure_port(address, credentials) if credentials else port.add_insecure_port(address)
         except RuntimeError as e:
@@ -216,5 +244,8 @@ class Server:
         self._health.set_serving(serving)
 
     async def stop(self, grace_seconds: float) -> None:
+        if self._health.watchers:
+            self._health.set_serving(False)
+            await asyncio.sleep(LEAVE_SECONDS)
         await asyncio.gather(*(port.stop(grace_seconds) for port in self._ports))
         await self._tasks.stop()

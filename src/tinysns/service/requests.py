@@ -24,7 +24,7 @@ class Method(StrEnum):
     LIST = auto()
     HISTORY = auto()  # until its first message
     TIMELINE = auto()  # the same, for a live timeline
-    WRITE = auto()  # each write of a stream, and each deletion
+    WRITE = auto()  # each unary write, and each write of a stream
 
 
 class Result(StrEnum):

@@ -11,6 +11,7 @@ from tinysns.service.course_backend import LocalService
 from tinysns.service.reads.queries import Queries
 from tinysns.service.timelines.feed import Timelines
 from tinysns.service.timelines.hub import Hub
+from tinysns.service.unary_writes import UnaryWrites
 from tinysns.storage.lookups import Lookups
 
 
@@ -25,6 +26,8 @@ class Services:
         submitter.add_listener(self.hub)
         timelines = self.timelines = Timelines(self.hub, self.reads, self.counters)
         v1.SnsService(submitter, timelines, settings.hold_seconds).add_to(server)
+        self.writes = UnaryWrites(submitter, self.counters, settings.hold_seconds)
+        server.add_registered_method_handlers(v1.SERVICE, self.writes.handlers())  # with their own queues, like reads
         service = LocalService(submitter, timelines, settings.hold_seconds)
         self.gateway = Gateway(service, tasks, settings)
         server.add_generic_rpc_handlers(self.gateway.handlers())

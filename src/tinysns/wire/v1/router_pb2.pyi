@@ -123,7 +123,7 @@ class MastersRequest(_message.Message):
     def __init__(self, router: _Optional[str] = ...) -> None: ...
 
 class Masters(_message.Message):
-    __slots__ = ("masters", "router_started_unix_ns", "router_pid", "router_name", "routers", "slaves")
+    __slots__ = ("masters", "router_started_unix_ns", "router_pid", "router_name", "routers", "slaves", "addresses")
     class SlavesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -137,13 +137,15 @@ class Masters(_message.Message):
     ROUTER_NAME_FIELD_NUMBER: _ClassVar[int]
     ROUTERS_FIELD_NUMBER: _ClassVar[int]
     SLAVES_FIELD_NUMBER: _ClassVar[int]
+    ADDRESSES_FIELD_NUMBER: _ClassVar[int]
     masters: _containers.RepeatedCompositeFieldContainer[KnownMaster]
     router_started_unix_ns: int
     router_pid: int
     router_name: str
     routers: _containers.RepeatedScalarFieldContainer[str]
     slaves: _containers.ScalarMap[str, str]
-    def __init__(self, masters: _Optional[_Iterable[_Union[KnownMaster, _Mapping]]] = ..., router_started_unix_ns: _Optional[int] = ..., router_pid: _Optional[int] = ..., router_name: _Optional[str] = ..., routers: _Optional[_Iterable[str]] = ..., slaves: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    addresses: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, masters: _Optional[_Iterable[_Union[KnownMaster, _Mapping]]] = ..., router_started_unix_ns: _Optional[int] = ..., router_pid: _Optional[int] = ..., router_name: _Optional[str] = ..., routers: _Optional[_Iterable[str]] = ..., slaves: _Optional[_Mapping[str, str]] = ..., addresses: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class KnownMaster(_message.Message):
     __slots__ = ("address", "state", "connected", "reader")

@@ -92,6 +92,7 @@ class RouterServicer:
 
     def GetRoute(self, request, context):
         """The primary and its backups, in the order in which a client should try them.
+        Fails with UNAVAILABLE, NO_MASTER while the router knows none.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -105,7 +106,7 @@ class RouterServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetMasters(self, request, context):
-        """Returns the last report of each master.
+        """Returns the addresses of all masters, and the last report of each.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -36,6 +36,82 @@ DENIED: Outcome
 NO_SPACE: Outcome
 NO_SUCH_POST: Outcome
 
+class LoginRequest(_message.Message):
+    __slots__ = ("user", "key")
+    USER_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    key: str
+    def __init__(self, user: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
+
+class LoginReply(_message.Message):
+    __slots__ = ("is_new",)
+    IS_NEW_FIELD_NUMBER: _ClassVar[int]
+    is_new: bool
+    def __init__(self, is_new: _Optional[bool] = ...) -> None: ...
+
+class RegisterRequest(_message.Message):
+    __slots__ = ("user", "token_sha256", "key")
+    USER_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_SHA256_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    token_sha256: bytes
+    key: str
+    def __init__(self, user: _Optional[str] = ..., token_sha256: _Optional[bytes] = ..., key: _Optional[str] = ...) -> None: ...
+
+class RegisterReply(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class FollowRequest(_message.Message):
+    __slots__ = ("user", "target", "key")
+    USER_FIELD_NUMBER: _ClassVar[int]
+    TARGET_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    target: str
+    key: str
+    def __init__(self, user: _Optional[str] = ..., target: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
+
+class FollowReply(_message.Message):
+    __slots__ = ("position",)
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    position: int
+    def __init__(self, position: _Optional[int] = ...) -> None: ...
+
+class UnfollowRequest(_message.Message):
+    __slots__ = ("user", "target", "key")
+    USER_FIELD_NUMBER: _ClassVar[int]
+    TARGET_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    target: str
+    key: str
+    def __init__(self, user: _Optional[str] = ..., target: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
+
+class UnfollowReply(_message.Message):
+    __slots__ = ("position",)
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    position: int
+    def __init__(self, position: _Optional[int] = ...) -> None: ...
+
+class CreatePostRequest(_message.Message):
+    __slots__ = ("author", "texts", "key")
+    AUTHOR_FIELD_NUMBER: _ClassVar[int]
+    TEXTS_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    author: str
+    texts: _containers.RepeatedScalarFieldContainer[str]
+    key: str
+    def __init__(self, author: _Optional[str] = ..., texts: _Optional[_Iterable[str]] = ..., key: _Optional[str] = ...) -> None: ...
+
+class CreatePostReply(_message.Message):
+    __slots__ = ("position",)
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    position: int
+    def __init__(self, position: _Optional[int] = ...) -> None: ...
+
 class Command(_message.Message):
     __slots__ = ("session", "number", "login", "follow", "unfollow", "post", "register", "deletion", "keyed", "since", "proof", "keep_posts", "by_operator")
     SESSION_FIELD_NUMBER: _ClassVar[int]
@@ -297,12 +373,14 @@ class ListReply(_message.Message):
     def __init__(self, users: _Optional[_Iterable[str]] = ..., followers: _Optional[_Iterable[str]] = ..., following: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class DeletePostRequest(_message.Message):
-    __slots__ = ("author", "position")
+    __slots__ = ("author", "position", "key")
     AUTHOR_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
     author: str
     position: int
-    def __init__(self, author: _Optional[str] = ..., position: _Optional[int] = ...) -> None: ...
+    key: str
+    def __init__(self, author: _Optional[str] = ..., position: _Optional[int] = ..., key: _Optional[str] = ...) -> None: ...
 
 class DeletePostReply(_message.Message):
     __slots__ = ("found",)

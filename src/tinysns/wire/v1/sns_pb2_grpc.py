@@ -26,7 +26,12 @@ if _version_not_supported:
 
 
 class SnsStub:
-    """Missing associated documentation comment in .proto file."""
+    """Every master accepts every call. Use proto/service_config.json for failover and retries (docs/grpc.md). A call
+    without a deadline waits up to 10 s for a leader.
+
+    Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. Calls with the same key,
+    arguments and token take effect once, and get the same reply or rejection from every master.
+    """
 
     def __init__(self, channel):
         """Constructor.
@@ -34,6 +39,36 @@ class SnsStub:
         Args:
             channel: A grpc.Channel.
         """
+        self.Login = channel.unary_unary(
+                '/tinysns.v1.Sns/Login',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginReply.FromString,
+                _registered_method=True)
+        self.Register = channel.unary_unary(
+                '/tinysns.v1.Sns/Register',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.RegisterRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.RegisterReply.FromString,
+                _registered_method=True)
+        self.Follow = channel.unary_unary(
+                '/tinysns.v1.Sns/Follow',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.FollowRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.FollowReply.FromString,
+                _registered_method=True)
+        self.Unfollow = channel.unary_unary(
+                '/tinysns.v1.Sns/Unfollow',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.UnfollowRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.UnfollowReply.FromString,
+                _registered_method=True)
+        self.CreatePost = channel.unary_unary(
+                '/tinysns.v1.Sns/CreatePost',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.CreatePostRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.CreatePostReply.FromString,
+                _registered_method=True)
+        self.DeletePost = channel.unary_unary(
+                '/tinysns.v1.Sns/DeletePost',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostReply.FromString,
+                _registered_method=True)
         self.Write = channel.stream_stream(
                 '/tinysns.v1.Sns/Write',
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.Command.SerializeToString,
@@ -69,11 +104,6 @@ class SnsStub:
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListRequest.SerializeToString,
                 response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListReply.FromString,
                 _registered_method=True)
-        self.DeletePost = channel.unary_unary(
-                '/tinysns.v1.Sns/DeletePost',
-                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostRequest.SerializeToString,
-                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostReply.FromString,
-                _registered_method=True)
         self.HasTimeline = channel.unary_unary(
                 '/tinysns.v1.Sns/HasTimeline',
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.HasTimelineRequest.SerializeToString,
@@ -82,12 +112,61 @@ class SnsStub:
 
 
 class SnsServicer:
-    """Missing associated documentation comment in .proto file."""
+    """Every master accepts every call. Use proto/service_config.json for failover and retries (docs/grpc.md). A call
+    without a deadline waits up to 10 s for a leader.
+
+    Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. Calls with the same key,
+    arguments and token take effect once, and get the same reply or rejection from every master.
+    """
+
+    def Login(self, request, context):
+        """Creates a user, unless it exists.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Register(self, request, context):
+        """Reserves a name for callers with a token, and creates its user if needed. To change the token, send the old one.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Follow(self, request, context):
+        """Adds the target's later posts to the user's timeline. Fails with ALREADY_EXISTS, ALREADY_FOLLOWING.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Unfollow(self, request, context):
+        """Keeps the target's later posts out of the user's timeline. Fails with NOT_FOUND, NOT_FOLLOWING.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def CreatePost(self, request, context):
+        """Stores all of the texts as posts, or none. The key means the same as in the Python library.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def DeletePost(self, request, context):
+        """Deletes a post. Without a key, or below level 5, a retry does no harm, but can report that it found no post.
+        Below level 3, it fails with UNAVAILABLE, MEMBER_DOWN until all voters are up.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
 
     def Write(self, request_iterator, context):
         """Carries the writes of one session, in order. Up to 64 of them can wait for their answers. A write is answered once
         it is committed, and applied at the answering master. If the stream breaks, send all unanswered writes again, to
-        any master, with the same numbers. No write takes effect twice.
+        any master, with the same numbers. No write takes effect twice. A stream without a first message fails with
+        DEADLINE_EXCEEDED, SILENT.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -108,7 +187,8 @@ class SnsServicer:
 
         To survive a failure, update your request after each message that has a `cursor` or posts. Set `after_position` to
         the `cursor`, or else to the position of the last post. Clear `newest` and `backlog`. If the stream breaks, send
-        that request to any master.
+        that request to any master. Give a live timeline no deadline, so that it waits out an overload. To detect a hung
+        master sooner than a keepalive does, set `heartbeat_ms`, and fail over after three missed heartbeats.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -118,6 +198,14 @@ class SnsServicer:
         """Carries many timelines on one stream, each as if it had a call of its own. Its heartbeats are for the whole
         stream, at a pace that the master can afford. Always read what arrives. If you have no room for more
         posts of a timeline, close it, and open it again later from its cursor.
+
+        1. Send a TimelineOrder with `heartbeats` and `shared_messages`, and open each timeline with `quiet`, plus `token`
+        for a registered user. If you use several masters, set `is_counted_elsewhere` on all but one.
+        2. Expect the next message within the `heartbeat_ms` of each TimelineNews, which ranges from 0.2 s with ten clients
+        to a minute with a thousand.
+        3. If a message is late, call grpc.health.v1.Health/Check, and fail over only if nothing arrives or the route
+        lists the master as `dead`.
+        4. Do not cancel a timeline that is slow to open, because the master opens them in order.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -125,7 +213,8 @@ class SnsServicer:
 
     def GetPosts(self, request, context):
         """Returns a page of a timeline, or of one author's posts. Linearizable: the reply includes all writes that were
-        answered before the call began. A cursor ahead of all posts fails as in Timeline.
+        answered before the call began. A cursor ahead of all posts fails as in Timeline. A timeline page costs
+        one lookup per followed user, so to read many posts of a user who follows thousands, call Timeline instead.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -140,15 +229,7 @@ class SnsServicer:
 
     def List(self, request, context):
         """Returns all three lists of GetUsers at once. Linearizable. Fails with RESOURCE_EXHAUSTED, TOO_LONG, if they are
-        longer than 4 MiB.
-        """
-        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
-        context.set_details('Method not implemented!')
-        raise NotImplementedError('Method not implemented!')
-
-    def DeletePost(self, request, context):
-        """Deletes a post in a cluster that refuses a Command with `deletion`. You can repeat the call, but its answer does not
-        show which call has deleted the post. All masters need release 0.3.0 or later.
+        longer than 4 MiB: call GetUsers instead.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -165,6 +246,36 @@ class SnsServicer:
 
 def add_SnsServicer_to_server(servicer, server):
     rpc_method_handlers = {
+            'Login': grpc.unary_unary_rpc_method_handler(
+                    servicer.Login,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginReply.SerializeToString,
+            ),
+            'Register': grpc.unary_unary_rpc_method_handler(
+                    servicer.Register,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.RegisterRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.RegisterReply.SerializeToString,
+            ),
+            'Follow': grpc.unary_unary_rpc_method_handler(
+                    servicer.Follow,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.FollowRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.FollowReply.SerializeToString,
+            ),
+            'Unfollow': grpc.unary_unary_rpc_method_handler(
+                    servicer.Unfollow,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.UnfollowRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.UnfollowReply.SerializeToString,
+            ),
+            'CreatePost': grpc.unary_unary_rpc_method_handler(
+                    servicer.CreatePost,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.CreatePostRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.CreatePostReply.SerializeToString,
+            ),
+            'DeletePost': grpc.unary_unary_rpc_method_handler(
+                    servicer.DeletePost,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostReply.SerializeToString,
+            ),
             'Write': grpc.stream_stream_rpc_method_handler(
                     servicer.Write,
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.Command.FromString,
@@ -200,11 +311,6 @@ def add_SnsServicer_to_server(servicer, server):
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListRequest.FromString,
                     response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.ListReply.SerializeToString,
             ),
-            'DeletePost': grpc.unary_unary_rpc_method_handler(
-                    servicer.DeletePost,
-                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostRequest.FromString,
-                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostReply.SerializeToString,
-            ),
             'HasTimeline': grpc.unary_unary_rpc_method_handler(
                     servicer.HasTimeline,
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.HasTimelineRequest.FromString,
@@ -219,7 +325,174 @@ def add_SnsServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class Sns:
-    """Missing associated documentation comment in .proto file."""
+    """Every master accepts every call. Use proto/service_config.json for failover and retries (docs/grpc.md). A call
+    without a deadline waits up to 10 s for a leader.
+
+    Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. Calls with the same key,
+    arguments and token take effect once, and get the same reply or rejection from every master.
+    """
+
+    @staticmethod
+    def Login(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/Login',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Register(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/Register',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.RegisterRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.RegisterReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Follow(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/Follow',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.FollowRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.FollowReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Unfollow(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/Unfollow',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.UnfollowRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.UnfollowReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def CreatePost(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/CreatePost',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.CreatePostRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.CreatePostReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def DeletePost(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/DeletePost',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
 
     @staticmethod
     def Write(request_iterator,
@@ -400,33 +673,6 @@ class Sns:
             '/tinysns.v1.Sns/List',
             tinysns_dot_wire_dot_v1_dot_sns__pb2.ListRequest.SerializeToString,
             tinysns_dot_wire_dot_v1_dot_sns__pb2.ListReply.FromString,
-            options,
-            channel_credentials,
-            insecure,
-            call_credentials,
-            compression,
-            wait_for_ready,
-            timeout,
-            metadata,
-            _registered_method=True)
-
-    @staticmethod
-    def DeletePost(request,
-            target,
-            options=(),
-            channel_credentials=None,
-            call_credentials=None,
-            insecure=False,
-            compression=None,
-            wait_for_ready=None,
-            timeout=None,
-            metadata=None):
-        return grpc.experimental.unary_unary(
-            request,
-            target,
-            '/tinysns.v1.Sns/DeletePost',
-            tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostRequest.SerializeToString,
-            tinysns_dot_wire_dot_v1_dot_sns__pb2.DeletePostReply.FromString,
             options,
             channel_credentials,
             insecure,

@@ -1,0 +1,139 @@
+"""Serve the writes that are one unary call each, such as CreatePost in sns.proto.
+
+A call is number 1 of the session of its idempotency key (domain/writes.py), which every release can apply. Whichever
+master gets a retry therefore returns the stored answer, and a call takes one place in the session table.
+
+Invariant: a failure is definite only if every attempt with that key must fail in the same way. gRPC or a proxy may
+have sent an earlier attempt to another master, and shows the caller only the last one.
+"""
+
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import Any, NamedTuple
+
+import grpc
+from google.protobuf.message import Message
+
+from tinysns.domain.names import Refused
+from tinysns.domain.writes import (
+    Answer,
+    Command,
+    Deletion,
+    Follow,
+    Login,
+    Outcome,
+    Post,
+    Register,
+    Unfollow,
+    Write,
+    check_write,
+    session_of_key,
+)
+from tinysns.replication.interface import NotServing, Overloaded, Submitter
+from tinysns.rpc.failures import CallFailed, rejection
+from tinysns.rpc.raw import Context, parse
+from tinysns.rpc.tls import OPERATOR, holder
+from tinysns.service.call_limits import failed, overloaded, time_limit
+from tinysns.service.counters import Counters
+from tinysns.service.reads.admission import proof_of
+from tinysns.service.requests import Method, result_of
+from tinysns.wire.v1 import sns_pb2
+
+# The write was not executed, and its key stores nothing, so a retry can succeed.
+_NOT_STORED = {
+    Outcome.INVALID: "the log entry had no room for this write",
+    Outcome.SESSION_EXPIRED: "this master is too far behind the log",
+}
+
+
+class _Call(NamedTuple):
+    request: type[Message]
+    write_of: Callable[[Any], Write]
+    reply_to: Callable[[Answer], Message]
+
+
+_CALLS = {
+    "Login": _Call(
+        sns_pb2.LoginRequest,
+        lambda request: Login(request.user),
+        lambda answer: sns_pb2.LoginReply(is_new=answer.outcome is Outcome.DONE),
+    ),
+    "Register": _Call(
+        sns_pb2.RegisterRequest,
+        lambda request: Register(request.user, request.token_sha256),
+        lambda _: sns_pb2.RegisterReply(),
+    ),
+    "Follow": _Call(
+        sns_pb2.FollowRequest,
+        lambda request: Follow(request.user, request.target),
+        lambda answer: sns_pb2.FollowReply(position=answer.position),
+    ),
+    "Unfollow": _Call(
+        sns_pb2.UnfollowRequest,
+        lambda request: Unfollow(request.user, request.target),
+        lambda answer: sns_pb2.UnfollowReply(position=answer.position),
+    ),
+    "CreatePost": _Call(
+        sns_pb2.CreatePostRequest,
+        lambda request: Post(request.author, tuple(request.texts[:])),
+        lambda answer: sns_pb2.CreatePostReply(position=answer.position),
+    ),
+}
+
+
+class UnaryWrites:
+    """`hold_seconds`: the longest wait for an answer. It applies only if the call has no deadline."""
+
+    def __init__(self, submitter: Submitter, counters: Counters, hold_seconds: float) -> None:
+        self._submitter = submitter
+        self._requests, self._saturation = counters.requests, counters.saturation
+        self._hold_seconds = hold_seconds
+
+    def handlers(self) -> "dict[str, grpc.RpcMethodHandler[Any, Any]]":
+        """Return all but DeletePost, which also has a form without a key (master/deletions.py)."""
+        return {name: grpc.unary_unary_rpc_method_handler(partial(self._serve, call)) for name, call in _CALLS.items()}
+
+    async def _serve(self, call: _Call, raw: bytes, context: Context) -> bytes:
+        request: Any = parse(call.request, raw)
+        answer = await self.write(call.write_of(request), request.key, context)
+        return call.reply_to(answer).SerializeToString()
+
+    async def write(self, write: Write, key: str, context: Context) -> Answer:
+        """Return the answer once this master has applied the write. Raise CallFailed if it was rejected or is late."""
+        began = time.monotonic()
+        try:
+            answer = await self._submit(write, key, context)
+        except BaseException as e:  # also a cancellation
+            self._requests.record(Method.WRITE, result_of(e))
+            raise
+        seconds = time.monotonic() - began
+        self._requests.record_write(answer, seconds)
+        self._saturation.note_write(seconds)
+        if error := rejection(write, answer.outcome):
+            raise CallFailed(error.code, error.reason, f"{error}; any further attempt needs a new key", definite=True)
+        return answer
+
+    async def _submit(self, write: Write, key: str, context: Context) -> Answer:
+        try:
+            async with time_limit(context, self._hold_seconds):
+                answer = await self._submitter.submit(_command(write, key, context))
+            if answer.outcome in _NOT_STORED:
+                raise NotServing(f"{_NOT_STORED[answer.outcome]}; retry with the same key")
+        except Refused as e:
+            raise failed(e) from None
+        except NotServing as e:
+            raise failed(e, definite=False) from None
+        except Overloaded as e:
+            raise overloaded(e, definite=False) from None
+        return answer
+
+
+def _command(write: Write, key: str, context: Context) -> Command:
+    """Raise Refused or CallFailed if the write must not enter the log."""
+    check_write(write)
+    if not key:
+        sentence = "a write needs a `key`, so that a retry cannot repeat it; set a new random one, such as a UUID"
+        raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "NO_KEY", sentence)
+    by_operator = isinstance(write, Deletion) and holder(context)[1] == OPERATOR
+    return Command(session_of_key(write, key), 1, write, proof=proof_of(context), by_operator=by_operator)
