@@ -191,3 +191,35 @@ def test_queueing_writes_are_reported_before_the_reads_that_they_delay(
 
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
         assert runner.run(causes()) == 5 * [None] + 5 * [code] + 2 * [None]
+
+
+@pytest.mark.parametrize(
+    ("sizes", "left_seconds", "is_busy", "is_overload"),
+    [
+        (range(0, 12_000, 1000), 9.0, True, True),  # calls wait or end in gRPC's core
+        (12 * [0], 0.0, True, True),  # they expire in their handlers
+        (12 * [0], 0.0, False, False),  # the same, for example without a leader
+        (12 * [0], 9.0, True, False),  # their callers no longer need them
+        (range(12_000, 0, -1000), 9.0, True, False),  # a burst drains
+        (6 * [0, 64], 9.0, True, False),  # 64 callers wait for their responses
+    ],
+)
+def test_only_a_growing_backlog_of_a_busy_master_is_an_overload(
+    sizes, left_seconds: float, is_busy: bool, is_overload: bool
+) -> None:
+    async def check() -> None:
+        saturation = Saturation()
+        saturation.is_busy, backlog = lambda: is_busy, saturation.backlog
+        backlog.unbegun_calls = iter(sizes).__next__
+        for _ in sizes:
+            for _ in range(100):
+                backlog.note_call(Code.OVERLOADED)
+                backlog.note_cancellation(left_seconds)
+            await asyncio.sleep(1)
+        assert (saturation.cause is not None) == backlog.has_used_up(0.01) == is_overload
+        assert not any(map(backlog.has_used_up, (0.5, None)))
+        await asyncio.sleep(rules.SUSTAINED_SECONDS)
+        assert (saturation.cause, backlog.has_used_up(0.01)) == (None, False)
+
+    with asyncio.Runner(loop_factory=VirtualLoop) as runner:
+        runner.run(check())

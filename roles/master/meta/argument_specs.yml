@@ -22,6 +22,13 @@ argument_specs:
         default: 30
         description: How long Python may compute without applying a write before the master steps aside (5 to 3600)
         example: 20
+      master_max_waiting_calls:
+        type: int
+        default: 0
+        description: >-
+          New calls of one method that may wait for a master, which rejects further ones with CANCELLED. Set 200 if
+          gRPC stubs overload it; 0 keeps all (0 to 100000)
+        example: 200
       master_keep_entries:
         type: int
         default: 20000

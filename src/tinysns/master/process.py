@@ -124,7 +124,12 @@ class Master:
         replica = self._replica = Replica(settings, self._cluster_id, node, state, self._crash)
         members, levels = Members(node, replica), Levels(replica, state)
         hosts = (*(m.address for m in settings.members), *settings.routers)
-        server = Server(ends_abandoned=settings.single_login, tls=settings.tls, hosts=hosts)
+        server = Server(
+            ends_abandoned=settings.single_login,
+            tls=settings.tls,
+            hosts=hosts,
+            max_waiting_calls=settings.max_waiting_calls,
+        )
         lookups = Lookups(state, on_bad_disk=self._crash)
         services = self._services = Services(server.handlers, replica, lookups, self._tasks, settings)
         services.timelines.cluster_clients = self._router_links.clients
@@ -150,6 +155,7 @@ class Master:
         services.counters.on_streams = self._streams_changed
         meter = self._meter = Meter(partial(_totals, services), time.monotonic())
         services.counters.saturation.is_busy = lambda: meter.read(time.monotonic()).is_high
+        services.counters.saturation.backlog.unbegun_calls = server.unbegun_calls
         self._router_links.start(self._tasks)
         self._tasks.start("report", self._report(replica, server))
         metrics.serve(settings.metrics, service.figures)

@@ -33,6 +33,10 @@ Serve: TypeAlias = Callable[[Any, AnyContext], Any]
 class CallEnds(grpc.aio.ServerInterceptor):
     """The first interceptor of a port, which surrounds all others."""
 
+    def __init__(self) -> None:
+        self.begun_calls = 0
+        """the calls whose handler has begun"""
+
     async def intercept_service(
         self,
         continuation: "Callable[[grpc.HandlerCallDetails], Awaitable[Handler | None]]",
@@ -40,12 +44,19 @@ class CallEnds(grpc.aio.ServerInterceptor):
     ) -> "Handler | None":
         handler = await continuation(handler_call_details)
         if handler is None:
+            self.begun_calls += 1  # gRPC's own handler ends it
             return None
         parse = handler.request_deserializer and partial(_parse, handler.request_deserializer)
-        serve = partial(_serve, function_of(handler))
+        serve = partial(self._begin, function_of(handler))
         if handler.request_streaming:
             return replaced(handler, partial(serve, None), parse)
         return replaced(handler, partial(serve, parse), None)  # gRPC would parse it before the handler begins
+
+    async def _begin(
+        self, serve: Serve, parse: Callable[[bytes], Any] | None, request: Any, context: AnyContext
+    ) -> Any:
+        self.begun_calls += 1
+        return await _serve(serve, parse, request, context)
 
 
 def function_of(handler: Handler) -> Serve:

@@ -10,6 +10,7 @@ Some limits apply to each call or stream. Only MAX_CALLS limits their sum, so a 
 """
 
 import asyncio
+import json
 import resource
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeAlias, cast
@@ -17,6 +18,7 @@ from typing import TypeAlias, cast
 import grpc
 from google.protobuf.descriptor import FileDescriptor
 from google.protobuf.descriptor_pool import Default, DescriptorPool
+from grpc._cython.cygrpc import channelz_get_servers
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
@@ -34,7 +36,8 @@ from tinysns.runtime.tasks import Tasks
 # Concurrent calls on one port. Further calls end with RESOURCE_EXHAUSTED. A client has one for its timelines, and
 # one while it writes. An idle call takes 30 KiB.
 MAX_CALLS = 30_000
-# Calls on one port that Python has yet to accept or refuse. Further ones fail with CANCELLED; that takes a flood.
+# Calls that Python has yet to accept or refuse. A port has such a queue for each registered method, and one for all
+# others. Further calls fail with CANCELLED; that takes a flood.
 MAX_WAITING_CALLS = 100_000
 # Fits the largest batch of posts (domain/names.py) in its encoded form. A call with a longer message fails with
 # RESOURCE_EXHAUSTED, because parsing it would block the event loop.
@@ -60,10 +63,7 @@ _OPTIONS = (
     ("grpc.max_metadata_size", MAX_TOKEN_CHARACTERS + 2048),  # by default, calls fail at random from 8 KiB on
     ("grpc.http2.min_ping_interval_without_data_ms", int(1000 * MIN_PING_SECONDS)),
     ("grpc.keepalive_permit_without_calls", 1),
-    # New calls wait in gRPC's core until Python accepts or refuses them. By default, the core cancels some of them if
-    # more than 1,000 wait, and all that have waited for 30 s.
-    ("grpc.server.max_pending_requests", MAX_WAITING_CALLS),
-    ("grpc.server.max_pending_requests_hard_limit", MAX_WAITING_CALLS),
+    # New calls wait in gRPC's core until Python accepts or refuses them. By default, the core cancels them after 30 s.
     ("grpc.server_max_unrequested_time_in_server", _MAX_WAITING_SECONDS),
     # Limits the data that clients can send before we read it. With gRPC's default, sixty streams of long posts can take
     # 1.2 GB of a master's memory.
@@ -85,6 +85,14 @@ def _connection_limits(client_ports: int) -> tuple[int, int]:
     """
     descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     return min(MAX_CONNECTIONS, 3 * descriptors // 4 // max(1, client_ports)), max(1, descriptors // 32)
+
+
+def _port_limits(connections: int, waiting_calls: int) -> Options:
+    return (
+        ("grpc.max_allowed_incoming_connections", connections),
+        ("grpc.server.max_pending_requests", waiting_calls),
+        ("grpc.server.max_pending_requests_hard_limit", waiting_calls),
+    )
 
 
 class Handlers:
@@ -173,6 +181,7 @@ class Server:
     `tls`: also listen for processes of the cluster, with certificates.
     `hosts`: at least one "address:port" on each host of the cluster.
     `callers`: the permitted callers of each method (rpc/callers.py).
+    `max_waiting_calls`: replaces MAX_WAITING_CALLS on the ports for clients, unless it is 0.
     """
 
     def __init__(
@@ -183,12 +192,15 @@ class Server:
         tls: Tls | None = None,
         hosts: Iterable[str] = (),
         callers: Mapping[str, str] = CALLERS,
+        max_waiting_calls: int = 0,
     ) -> None:
         alive = keepalive(_KEEPALIVE_SECONDS) if ends_abandoned else ping_options(VANISHED_SECONDS)
         # If an option occurs twice, gRPC uses the first. The dictionary keeps the last.
         self._options = tuple(dict((*_OPTIONS, *alive, *options)).items())
-        self._interceptors = (CallEnds(), Guard(hosts, tls is not None, callers))
+        self._call_ends = CallEnds()
+        self._interceptors = (self._call_ends, Guard(hosts, tls is not None, callers))
         self._tls = tls
+        self._max_waiting_calls = max_waiting_calls or MAX_WAITING_CALLS
         self._ports: list[grpc.aio.Server] = []
         self._port_numbers = set[int]()
         self._tasks = Tasks(lambda _: None)  # logs a crash; connections then keep their last timeouts
@@ -215,7 +227,9 @@ class Server:
         self._tasks.start("lost hosts", watch_connections(self._port_numbers, VANISHED_SECONDS))
 
     def _bind(self, addresses: Sequence[str], names: Sequence[str], tls_address: str) -> None:
-        for_clients, for_cluster = _connection_limits(len(addresses) + bool(self._tls and tls_address))
+        of_clients, of_cluster = _connection_limits(len(addresses) + bool(self._tls and tls_address))
+        for_clients = _port_limits(of_clients, self._max_waiting_calls)
+        for_cluster = _port_limits(of_cluster, MAX_WAITING_CALLS)
         for address in addresses:
             self._listen(address, None, names, for_clients)
         if self._tls:
@@ -226,9 +240,9 @@ class Server:
         limit_unsent_bytes(self._port_numbers)
 
     def _listen(
-        self, address: str, credentials: grpc.ServerCredentials | None, names: Sequence[str], connections: int
+        self, address: str, credentials: grpc.ServerCredentials | None, names: Sequence[str], limits: Options
     ) -> None:
-        options = (*self._options, ("grpc.max_allowed_incoming_connections", connections))
+        options = (*self._options, *limits)
         port = grpc.aio.server(interceptors=self._interceptors, options=options, maximum_concurrent_rpcs=MAX_CALLS)
         self.handlers.add_to(port)
         reflection.enable_server_reflection(names, port, cast(DescriptorPool, _Symbols()))
@@ -238,6 +252,12 @@ class Server:
             raise CannotStart(no_port(address)) from e
         self._ports.append(port)
         self._port_numbers.add(number)
+
+    def unbegun_calls(self) -> int:
+        """Return how many calls wait for their handler, or have ended without it. This must be the only server."""
+        # The package grpcio-channelz wraps only this function, and its import would delay each start.
+        ports = json.loads(channelz_get_servers(0)).get("server", ())
+        return sum(int(port["data"].get("callsStarted", 0)) for port in ports) - self._call_ends.begun_calls
 
     async def set_serving(self, serving: bool) -> None:
         """Set the result of health checks."""

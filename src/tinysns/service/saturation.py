@@ -7,6 +7,7 @@ from collections.abc import Callable
 from tinysns.domain.overload import INTERVAL_SECONDS, TARGET_DELAY_SECONDS, Sustained
 from tinysns.domain.problems import Code, Problem
 from tinysns.runtime.log_limit import LogLimit
+from tinysns.service.backlog import Backlog
 
 log = logging.getLogger(__name__)
 
@@ -23,6 +24,7 @@ class Saturation:
         """returns whether this master uses most of its capacity"""
         self._queueing = {problem.code: Sustained() for problem in _PROBLEMS}
         self._log = LogLimit(log)
+        self.backlog = Backlog(lambda: self.is_busy(), self._note_sign)  # the master replaces it
 
     @property
     def cause(self) -> Problem | None:

@@ -7,6 +7,7 @@ Invariant: a failure is definite only if every attempt with that key must fail i
 have sent an earlier attempt to another master, and shows the caller only the last one.
 """
 
+import asyncio
 import time
 from collections.abc import Callable
 from functools import partial
@@ -16,6 +17,7 @@ import grpc
 from google.protobuf.message import Message
 
 from tinysns.domain.names import Refused
+from tinysns.domain.problems import Code
 from tinysns.domain.writes import (
     Answer,
     Command,
@@ -102,10 +104,13 @@ class UnaryWrites:
     async def write(self, write: Write, key: str, context: Context) -> Answer:
         """Return the answer once this master has applied the write. Raise CallFailed if it was rejected or is late."""
         began = time.monotonic()
+        self._saturation.backlog.note_call(Code.WRITES_OVERLOADED)
         try:
             answer = await self._submit(write, key, context)
         except BaseException as e:  # also a cancellation
             self._requests.record(Method.WRITE, result_of(e))
+            if isinstance(e, asyncio.CancelledError):
+                self._saturation.backlog.note_cancellation(context.time_remaining())
             raise
         seconds = time.monotonic() - began
         self._requests.record_write(answer, seconds)

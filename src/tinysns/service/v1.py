@@ -3,6 +3,7 @@
 The handlers work with raw bytes. Posts are serialised once for all timelines, and joined here without parsing them.
 """
 
+import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Any, TypeAlias
@@ -10,6 +11,7 @@ from typing import Any, TypeAlias
 import grpc
 from grpc_status import rpc_status
 
+from tinysns.domain.problems import Code
 from tinysns.replication.interface import Submitter
 from tinysns.rpc import calls
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
@@ -66,16 +68,23 @@ class SnsService:
 
     def _read(self, method: Method, handler: _Handler) -> _Handler:
         """Count a read, and shed it first, with a status that is ready: even so, a rejection costs part of a page."""
-        requests = self._counters.requests
+        requests, saturation = self._counters.requests, self._counters.saturation
 
         async def serve(raw: bytes, context: Context) -> bytes | None:
             if raw == _HEALTH_CHECK:
                 return await handler(raw, context)
-            if self._reads.sheds_new_call():
+            saturation.backlog.note_call(Code.OVERLOADED)
+            if is_late := saturation.backlog.has_used_up(context.time_remaining()):
+                saturation.note_queued_reads()  # these rejections can stop the growth of the backlog
+            if is_late or self._reads.sheds_new_call():
                 requests.record(method, Result.SHED)
                 await context.abort_with_status(_REFUSAL)
-            with requests.measuring(method):
-                return await handler(raw, context)
+            try:
+                with requests.measuring(method):
+                    return await handler(raw, context)
+            except asyncio.CancelledError:
+                saturation.backlog.note_cancellation(context.time_remaining())
+                raise
 
         return _answering(serve)
 
@@ -83,6 +92,7 @@ class SnsService:
         await WriteStream(context, self._submitter, self._counters, self._hold_seconds, shared=shared).serve(self._hub)
 
     async def timeline(self, raw: bytes, context: Context) -> None:
+        self._counters.saturation.backlog.note_call(Code.OVERLOADED)
         request = parse(sns_pb2.TimelineRequest, raw)
         with self._timelines.feed(self._hold_seconds if context.time_remaining() is None else None) as feed:
             feed.open(0, request, proof_of(context, request.token), context.time_remaining())
