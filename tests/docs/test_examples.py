@@ -1,65 +1,99 @@
-"""The examples in other languages need the router in their arguments only to start."""
+"""The programs of docs/grpc.md need the router in their arguments only to start, and outlast each kind of fault."""
 
 import asyncio
+import os
+import re
 import shutil
+import signal
 import subprocess
+import sys
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 
-import grpc
 import pytest
 
-from tinysns.local.local_cluster import LocalCluster, until
-from tinysns.wire.v1.router_pb2 import RouteRequest
-from tinysns.wire.v1.router_pb2_grpc import RouterStub
+from bench.stub import OPTIONS
+from tests.docs.pages import ROOT, blocks
+from tests.integration.forgiving_slave import FORGIVING
+from tinysns.local.local_cluster import LocalCluster
 
-pytestmark = [pytest.mark.downloads, pytest.mark.cluster]
-
-ROOT = Path(__file__).parents[2]
+(RECIPE,) = blocks("docs/grpc.md", ("python",))
 BUILD_AND_RUN = {
     "javascript": ("npm ci --silent", "node client.js"),
     "cpp": ("make --silent", "../../build/examples/client"),
+    "go": ("make --silent", "../../build/examples/go/client"),
 }
 
 
-async def cut_off_h1(cluster: LocalCluster) -> None:
-    """Its router still answers, but only with its own master."""
-
-    async def is_alone() -> bool:
-        async with grpc.aio.insecure_channel(cluster.router) as channel:
-            route = await RouterStub(channel).GetRoute(RouteRequest(), timeout=60)
-        return [route.primary, *route.backups] == [cluster.masters["h1"]]
-
-    cluster.cuts.file(["h1"]).touch()
-    await until(is_alone, "the router has lost the other masters")
+def test_the_recipe_has_the_options_that_tests_and_benchmarks_use() -> None:
+    assert {name: int(value) for name, value in re.findall(r'"(grpc\.\S+)", (\d+)', RECIPE)} == OPTIONS
 
 
-async def kill_h1(cluster: LocalCluster) -> None:
-    cluster.kill_host("h1")
+@asynccontextmanager
+async def killed(cluster: LocalCluster, name: str) -> AsyncIterator[None]:
+    cluster.kill_host(name)
+    yield
+    cluster.revive_host(name)
 
 
-@pytest.mark.parametrize("language", BUILD_AND_RUN)
-async def test_an_example_outlasts_the_host_of_its_router(
+@asynccontextmanager
+async def partitioned(cluster: LocalCluster, name: str) -> AsyncIterator[None]:
+    cluster.cuts.file([name]).touch()
+    yield
+    cluster.cuts.remove_all()
+
+
+@asynccontextmanager
+async def hung(cluster: LocalCluster, name: str) -> AsyncIterator[None]:
+    pids = cluster.pid(name), cluster.master_pid(name)
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for pid in reversed(pids):
+            os.kill(pid, signal.SIGCONT)
+
+
+async def build(language: str, copy: Path, router: str) -> tuple[list[str], Path]:
+    """Return the command that runs the program, and its directory."""
+    shutil.copytree(ROOT / "proto", copy / "proto")
+    if language == "python":
+        return [sys.executable, "-uc", RECIPE.replace("127.0.0.1:3010", router)], copy
+    if language == "go" and not shutil.which("go"):
+        pytest.skip("it needs Go")
+    folder = shutil.copytree(ROOT / "examples" / language, copy / "examples" / language)
+    make, run = BUILD_AND_RUN[language]
+    await asyncio.to_thread(subprocess.run, make.split(), cwd=folder, check=True)
+    return [*run.split(), router], folder
+
+
+@pytest.mark.downloads
+@pytest.mark.cluster
+@pytest.mark.parametrize("language", ["python", *BUILD_AND_RUN])
+async def test_a_program_prints_each_post_once_whichever_host_fails(
     tmp_path_factory: pytest.TempPathFactory, language: str
 ) -> None:
     copy = tmp_path_factory.mktemp("example")
-    shutil.copytree(ROOT / "proto", copy / "proto")
-    folder = shutil.copytree(ROOT / "examples" / language, copy / "examples" / language)
-    build, run = BUILD_AND_RUN[language]
-    await asyncio.to_thread(subprocess.run, build.split(), cwd=folder, check=True)
-    with LocalCluster(copy / "cluster", hosts=3, can_be_cut=True) as cluster:
+    with LocalCluster(copy / "cluster", hosts=3, can_be_cut=True, run_slave=FORGIVING) as cluster:
+        command, folder = await build(language, copy, cluster.router)
         cluster.start()
         await cluster.ready()
-        example = await asyncio.create_subprocess_exec(*run.split(), cluster.router, cwd=folder, stdout=subprocess.PIPE)
-        assert example.stdout is not None
+        cluster.kill_host("h3")  # the program must use it later
+        program = await asyncio.create_subprocess_exec(*command, cwd=folder, stdout=subprocess.PIPE)
+        assert program.stdout is not None
         try:
-            await asyncio.wait_for(example.stdout.readuntil(b"ann: hello"), 60)
-            for fault in (cut_off_h1, kill_h1):
-                await fault(cluster)
-                for name in cluster.names[1:]:  # whichever has the timeline
-                    cluster.kill_master(name)
-                async with cluster.client() as client:
-                    await client.user("ann").post("still here?")
-                await asyncio.wait_for(example.stdout.readuntil(b"ann: still here?"), 60)
+            await asyncio.wait_for(program.stdout.readuntil(b"ann: hello"), 60)
+            await program.stdout.readline()
+            cluster.revive_host("h3")
+            async with cluster.client() as client:
+                for fault in (killed, partitioned, hung):
+                    for name in cluster.names:  # whichever has the timeline
+                        await cluster.ready()
+                        async with fault(cluster, name):
+                            await client.user("ann").post(text := f"{name} is {fault.__name__}")
+                            assert await asyncio.wait_for(program.stdout.readline(), 60) == f"ann: {text}\n".encode()
         finally:
-            example.kill()
-            await example.wait()
+            program.kill()
+            await program.wait()

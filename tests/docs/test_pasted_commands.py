@@ -151,8 +151,8 @@ def test_the_programs_of_the_user_guide_work(playground: Playground) -> None:
 
 @pytest.mark.parametrize(("folder", "language"), [("javascript", "JavaScript"), ("cpp", "C++")])
 def test_an_example_posts_and_keeps_reading_through_a_kill(playground: Playground, folder: str, language: str) -> None:
-    (block,) = (block for block in blocks(GRPC) if f"examples/{folder}" in block)
-    with playground.user.running(block) as client:
+    (command,) = (line for line in "".join(blocks(GRPC)).splitlines() if f"examples/{folder}" in line)
+    with playground.user.running(command) as client:
         assert client.read_until(f"ann: hello from {language}")[-2].startswith("posted at ")
         playground.kill_the_leader()
         playground.user.paste("sns post ann 'still here?'")
@@ -164,7 +164,7 @@ def test_the_requests_for_grpcurl_fit_their_methods(playground: Playground) -> N
     (block,) = (block for block in blocks(GRPC) if block.startswith("grpcurl"))
     show = "grpcurl() { python -c 'import json, sys; print(json.dumps(sys.argv[1:]))' \"$@\"; }\n"
     requests = [json.loads(line) for line in playground.user.paste(show + block).splitlines()]
-    assert len(requests) == 3
+    assert len(requests) == 2
     for *options, _, name in requests:
         request = descriptor_pool.Default().FindMethodByName(name.replace("/", ".")).input_type
         json_format.Parse(options[-1] if "-d" in options else "{}", message_factory.GetMessageClass(request)())

@@ -1,0 +1,105 @@
+// Posts as ann, then prints bob's timeline, and continues when a master fails. docs/grpc.md explains the recipe.
+// Arguments: one or more routers, each as HOST:PORT.
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	_ "embed"
+	"fmt"
+	"log"
+	"os"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	_ "google.golang.org/grpc/health" // without it, gRPC ignores the health checks of the service config
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/resolver/manual"
+	"google.golang.org/grpc/status"
+
+	pb "tinysns/wire/v1"
+)
+
+//go:embed service_config.json
+var serviceConfig string
+var plaintext = grpc.WithTransportCredentials(insecure.NewCredentials())
+
+func must[T any](value T, err error) T {
+	if err != nil && status.Code(err) != codes.AlreadyExists {
+		log.Fatal(err)
+	}
+	return value
+}
+
+func isTemporary(err error) bool {
+	code := status.Code(err)
+	return code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Canceled ||
+		code == codes.ResourceExhausted
+}
+
+// findMasters returns the addresses from the first router that responds.
+func findMasters(routers []string) (masters []resolver.Address) {
+	for _, router := range routers {
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		connection := must(grpc.NewClient(router, plaintext))
+		reply, err := pb.NewRouterClient(connection).GetMasters(ctx, &pb.MastersRequest{Router: router})
+		cancel()
+		connection.Close()
+		for _, address := range reply.GetAddresses() {
+			masters = append(masters, resolver.Address{Addr: address})
+		}
+		if err == nil {
+			return masters
+		}
+		log.Print(err)
+	}
+	log.Fatal("no router responds; usage: client HOST:PORT...")
+	return nil
+}
+
+// write sends the same key in both attempts, so the write takes effect once.
+func write[Q, R any](method func(context.Context, Q, ...grpc.CallOption) (R, error), request Q) R {
+	reply, err := method(context.Background(), request)
+	if isTemporary(err) {
+		reply, err = method(context.Background(), request)
+	}
+	return must(reply, err)
+}
+
+func main() {
+	masters := manual.NewBuilderWithScheme("masters")
+	masters.InitialState(resolver.State{Addresses: findMasters(os.Args[1:])})
+	reconnect := backoff.DefaultConfig
+	reconnect.BaseDelay, reconnect.MaxDelay = 100*time.Millisecond, 500*time.Millisecond
+	sns := pb.NewSnsClient(must(grpc.NewClient("masters:///master.tinysns", plaintext, grpc.WithResolvers(masters),
+		grpc.WithDefaultServiceConfig(serviceConfig),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: 5 * time.Second}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 2 * time.Second}))))
+
+	write(sns.Login, &pb.LoginRequest{User: "ann", Key: rand.Text()})
+	write(sns.Login, &pb.LoginRequest{User: "bob", Key: rand.Text()})
+	write(sns.Follow, &pb.FollowRequest{User: "bob", Target: "ann", Key: rand.Text()})
+	post := &pb.CreatePostRequest{Author: "ann", Texts: []string{"hello from Go"}, Key: rand.Text()}
+	position := write(sns.CreatePost, post).Position
+	fmt.Println("posted at", position)
+
+	// Each call continues after the last post, so none is missing or printed twice.
+	for cursor := position - 1; ; time.Sleep(50 * time.Millisecond) {
+		stream, err := sns.Timeline(context.Background(), &pb.TimelineRequest{User: "bob", AfterPosition: cursor})
+		for err == nil {
+			var message *pb.Posts
+			message, err = stream.Recv()
+			for _, post := range message.GetPosts() {
+				fmt.Printf("%s: %s\n", post.Author, post.Text)
+				cursor = post.Position
+			}
+		}
+		if !isTemporary(err) {
+			log.Fatal(err)
+		}
+	}
+}
