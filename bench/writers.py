@@ -5,6 +5,7 @@ import gc
 import hashlib
 import itertools
 import time
+import uuid
 from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -13,11 +14,16 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
+import grpc
+
 from bench.accounting import Span, watching
+from bench.stub import channel_to
 from chaos.errors import CannotRun
 from chaos.traffic.helpers import Helper
 from tinysns.client import Client, Session
 from tinysns.local.local_cluster import HOWEVER_SLOW
+from tinysns.wire.v1.sns_pb2 import CreatePostRequest
+from tinysns.wire.v1.sns_pb2_grpc import SnsStub
 
 TEXT_BYTES = 100
 WAIT_SECONDS = 120.0  # for anything that must happen, even on a busy machine
@@ -58,6 +64,26 @@ class LibraryWriter(Writer):
 
     async def post(self, author: str, number: int) -> None:
         await self._sessions[author].post(author, text_of(author, number))
+
+
+@dataclass
+class StubWriter(Writer):
+    """A generated stub with the published config. Only gRPC retries a post."""
+
+    masters: Sequence[str]
+    ca: Path
+    _sns: SnsStub | None = None
+
+    async def connect(self, leader: int) -> None:
+        self._sns = self._sns or SnsStub(channel_to(self.masters, self.ca))
+
+    async def post(self, author: str, number: int) -> None:
+        assert self._sns is not None
+        request = CreatePostRequest(author=author, texts=[text_of(author, number)], key=str(uuid.uuid4()))
+        try:
+            await self._sns.CreatePost(request)
+        except grpc.aio.AioRpcError as e:
+            raise CannotRun(f"post {number} has failed with {e.code().name}: {e.details()}") from None
 
 
 @dataclass(slots=True)

@@ -30,7 +30,7 @@ from bench.peers.etcd import Etcd, EtcdWithTls
 from bench.peers.jetstream import JetStream
 from bench.peers.system import Cluster
 from bench.peers.table import COUNTS, QUICK, TITLES, Plan, Samples, conditions, markdown
-from bench.peers.tiny import TinySns
+from bench.peers.tiny import TinySns, TinySnsWithStub
 from bench.peers.workloads import RATES, WORKLOADS
 from bench.results import Measure, Results, entries
 from bench.tables import publish
@@ -49,6 +49,7 @@ class System(NamedTuple):
 SYSTEMS = {
     "tiny": System(TinySns),
     "tiny-tuned": System(TinySns, tuned=True, workloads=("stop", "single")),
+    "tiny-stub": System(TinySnsWithStub, workloads=("kill", "stop", "single", "writers")),
     "etcd": System(Etcd),
     "etcd-tls": System(EtcdWithTls, workloads=("subscribers",)),
     "etcd-tuned": System(Etcd, tuned=True, workloads=("kill", "stop", "single")),

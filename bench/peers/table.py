@@ -37,6 +37,7 @@ QUICK = Plan(4, 6, samples=1, sample_seconds=0.2, idle_seconds=0.2, single_secon
 TITLES = {
     "tiny": "Tiny SNS",
     "tiny-tuned": "Tiny SNS, tuned",
+    "tiny-stub": "Tiny SNS, stub",
     "theirs": "Tiny SNS, other commit",
     "etcd": "etcd",
     "etcd-tls": "etcd with TLS",

@@ -12,7 +12,7 @@ import tinysns
 from bench import checkout
 from bench.clients import LibraryCrowd, number_of
 from bench.peers.system import NODES, Cluster
-from bench.writers import LibraryWriter, Writer, text_of
+from bench.writers import LibraryWriter, StubWriter, Writer, text_of
 from chaos.errors import CannotRun
 from chaos.traffic.course_clients import CourseUser
 from chaos.waiting import complete
@@ -79,7 +79,7 @@ class TinySns(Cluster):
     def writer(self, *, faults: bool) -> Writer:
         return LibraryWriter(self._local.client_routers, self._local.ca)
 
-    def course_writer(self) -> Writer:
+    def course_writer(self) -> Writer | None:
         return CourseWriter(self._local.router)
 
     def crowd(self, author: str, first: int) -> Callable[[], LibraryCrowd]:
@@ -87,6 +87,20 @@ class TinySns(Cluster):
 
     def connecting_seconds(self, subscribers: int) -> float:
         return pace.crowd_seconds(subscribers)
+
+
+class TinySnsWithStub(TinySns):
+    def conditions(self) -> str:
+        return (
+            "Its writers call `CreatePost` on a generated stub, with the published config and no retries of their own. "
+            "Otherwise like Tiny SNS."
+        )
+
+    def writer(self, *, faults: bool) -> Writer:
+        return StubWriter([*self._local.client_masters.values()], self._local.ca)
+
+    def course_writer(self) -> None:
+        return None
 
 
 class Followers(LibraryCrowd):
