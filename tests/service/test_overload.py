@@ -1,6 +1,7 @@
 """An overloaded master sheds each kind of read whose caller has a deadline, counts requests, and reports queueing."""
 
 import asyncio
+import itertools
 import math
 from collections import Counter
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -15,6 +16,7 @@ from tinysns.domain import overload as rules
 from tinysns.domain.problems import Code
 from tinysns.rpc import calls
 from tinysns.rpc.failures import info, retry_seconds
+from tinysns.rpc.server import Intake
 from tinysns.runtime import limiter
 from tinysns.service.reads import load, query_runner
 from tinysns.service.saturation import Saturation
@@ -194,29 +196,32 @@ def test_queueing_writes_are_reported_before_the_reads_that_they_delay(
 
 
 @pytest.mark.parametrize(
-    ("sizes", "left_seconds", "is_busy", "is_overload"),
+    ("unaccepted", "expiries", "is_busy", "is_reported", "rejects_late_reads"),
     [
-        (range(0, 12_000, 1000), 9.0, True, True),  # calls wait or end in gRPC's core
-        (12 * [0], 0.0, True, True),  # they expire in their handlers
-        (12 * [0], 0.0, False, False),  # the same, for example without a leader
-        (12 * [0], 9.0, True, False),  # their callers no longer need them
-        (range(12_000, 0, -1000), 9.0, True, False),  # a burst drains
-        (6 * [0, 64], 9.0, True, False),  # 64 callers wait for their responses
+        (range(0, 1200, 100), 0, True, True, True),  # calls pile up in gRPC's core, or it rejects them
+        (12 * [1000], 800, True, True, True),  # they expire after a long wait
+        (12 * [1000], 800, False, False, False),  # the same, for example without a leader
+        (12 * [10], 300, True, False, False),  # a few callers are impatient
+        (12 * [10], 800, True, True, False),  # most are, but a short deadline can still be met
+        (range(12_000, 0, -1000), 0, True, False, False),  # a burst drains
+        (6 * [0, 64], 0, True, False, False),  # 64 callers wait for their responses
     ],
 )
-def test_only_a_growing_backlog_of_a_busy_master_is_an_overload(
-    sizes, left_seconds: float, is_busy: bool, is_overload: bool
+@pytest.mark.parametrize("expire_in_handlers", [False, True])
+def test_a_backlog_is_reported_within_seconds_and_rejects_only_reads_that_it_has_delayed(
+    unaccepted, expiries: int, is_busy: bool, is_reported: bool, rejects_late_reads: bool, expire_in_handlers: bool
 ) -> None:
     async def check() -> None:
         saturation = Saturation()
         saturation.is_busy, backlog = lambda: is_busy, saturation.backlog
-        backlog.unbegun_calls = iter(sizes).__next__
-        for _ in sizes:
-            for _ in range(100):
+        dead = itertools.count(0, 0 if expire_in_handlers else expiries)
+        backlog.intake = map(Intake, unaccepted, dead).__next__
+        for _ in unaccepted:
+            for call in range(1000):
                 backlog.note_call(Code.OVERLOADED)
-                backlog.note_cancellation(left_seconds)
+                backlog.note_cancellation(0.0 if expire_in_handlers and call < expiries else 9.0)
             await asyncio.sleep(1)
-        assert (saturation.cause is not None) == backlog.has_used_up(0.01) == is_overload
+        assert (saturation.cause is not None, backlog.has_used_up(0.01)) == (is_reported, rejects_late_reads)
         assert not any(map(backlog.has_used_up, (0.5, None)))
         await asyncio.sleep(rules.SUSTAINED_SECONDS)
         assert (saturation.cause, backlog.has_used_up(0.01)) == (None, False)

@@ -34,14 +34,16 @@ class CallEnds(grpc.aio.ServerInterceptor):
     """The first interceptor of a port, which surrounds all others."""
 
     def __init__(self) -> None:
+        self.accepted_calls = 0
         self.begun_calls = 0
-        """the calls whose handler has begun"""
+        """the accepted calls whose handler has begun"""
 
     async def intercept_service(
         self,
         continuation: "Callable[[grpc.HandlerCallDetails], Awaitable[Handler | None]]",
         handler_call_details: grpc.HandlerCallDetails,
     ) -> "Handler | None":
+        self.accepted_calls += 1
         handler = await continuation(handler_call_details)
         if handler is None:
             self.begun_calls += 1  # gRPC's own handler ends it

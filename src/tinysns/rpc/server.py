@@ -13,7 +13,7 @@ import asyncio
 import json
 import resource
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TypeAlias, cast
+from typing import NamedTuple, TypeAlias, cast
 
 import grpc
 from google.protobuf.descriptor import FileDescriptor
@@ -93,6 +93,13 @@ def _port_limits(connections: int, waiting_calls: int) -> Options:
         ("grpc.server.max_pending_requests", waiting_calls),
         ("grpc.server.max_pending_requests_hard_limit", waiting_calls),
     )
+
+
+class Intake(NamedTuple):
+    """The calls since the start of a server that no handler has seen."""
+
+    unaccepted: int = 0  # they wait in gRPC's core, or it has rejected them
+    dead: int = 0  # their callers had left when Python accepted them
 
 
 class Handlers:
@@ -253,11 +260,13 @@ class Server:
         self._ports.append(port)
         self._port_numbers.add(number)
 
-    def unbegun_calls(self) -> int:
-        """Return how many calls wait for their handler, or have ended without it. This must be the only server."""
+    def intake(self) -> Intake:
+        """Return the counts for all ports. The process must have no other server."""
         # The package grpcio-channelz wraps only this function, and its import would delay each start.
         ports = json.loads(channelz_get_servers(0)).get("server", ())
-        return sum(int(port["data"].get("callsStarted", 0)) for port in ports) - self._call_ends.begun_calls
+        started = sum(int(port["data"].get("callsStarted", 0)) for port in ports)
+        accepted = self._call_ends.accepted_calls
+        return Intake(unaccepted=started - accepted, dead=accepted - self._call_ends.begun_calls)
 
     async def set_serving(self, serving: bool) -> None:
         """Set the result of health checks."""

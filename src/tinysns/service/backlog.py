@@ -1,16 +1,17 @@
-"""Notice that calls arrive faster than this master can begin them.
+"""Notice that calls arrive faster than this master can accept them.
 
-Such calls wait in gRPC's core, where no limiter sees them. They expire there or right afterwards, unless
-`max_waiting_calls` rejects them. The *backlog* is the number of all these calls, whether they still wait or have ended.
-A bounded number of callers that get their responses, such as the library, cannot keep it growing.
+Such calls wait in gRPC's core, where no limiter sees them. This *backlog* grows until they expire there or right
+afterwards, or until `max_waiting_calls` rejects them. So an interval on a busy master is a sign of overload if the
+backlog and its rejections grow, or if many calls expire. Callers that wait for their responses cause neither.
 """
 
 import asyncio
 from collections import Counter, deque
 from collections.abc import Callable
 
-from tinysns.domain.overload import INTERVAL_SECONDS, MIN_GROWTH, STATE_INTERVALS, Sustained
+from tinysns.domain.overload import INTERVAL_SECONDS, MAX_MISSED_PER_SERVED, MIN_GROWTH, STATE_INTERVALS, Sustained
 from tinysns.domain.problems import Code
+from tinysns.rpc.server import Intake
 
 LATE_SECONDS = 0.05  # a call with less time is at its deadline. A rejection can still reach its caller
 
@@ -19,39 +20,50 @@ class Backlog:
     """Takes samples only while calls arrive, so that an idle master needs no timer.
 
     `is_busy`: returns whether this master uses most of its capacity. Otherwise, calls expire for another reason.
-    `on_growth`: gets the code of an overload by most calls of that interval.
+    `on_sign`: gets the code of an overload by most calls of that interval.
     """
 
-    def __init__(self, is_busy: Callable[[], bool], on_growth: Callable[[Code], None]) -> None:
-        self.unbegun_calls: Callable[[], int] = lambda: 0
-        """returns how many calls wait for their handler, or have ended without it"""
+    def __init__(self, is_busy: Callable[[], bool], on_sign: Callable[[Code], None]) -> None:
+        self.intake: Callable[[], Intake] = Intake
+        """returns the counts of the master's server"""
         self._is_busy = is_busy
-        self._on_growth = on_growth
-        self._growth = Sustained()
+        self._on_sign = on_sign
+        self._overload = Sustained()
         self._begun = Counter[Code]()  # in this interval
-        self._expired = 0  # in their handlers
-        self._samples = deque[int](maxlen=STATE_INTERVALS)  # several, because waiting calls come and go
+        self._expired = 0  # in this interval, in their handlers
+        self._samples = deque([Intake()], maxlen=STATE_INTERVALS)  # several, because waiting calls come and go
+        self._rejected = 0  # the part of `Intake.unaccepted` that is known not to wait
+        self._delays_reads = False
         self._next_sample_at = 0.0
 
     def note_call(self, kind: Code) -> None:
         """`kind`: the code of an overload by such calls."""
         self._begun[kind] += 1
-        if (now := _now()) < self._next_sample_at:
-            return
-        size = self.unbegun_calls() + self._expired
-        if size - max(self._samples, default=size) > MIN_GROWTH * self._begun.total() and self._is_busy():
-            self._growth.note_sign(now)
-            self._on_growth(self._begun.most_common(1)[0][0])
-        self._samples.append(size)
-        self._begun.clear()
-        self._next_sample_at = now + INTERVAL_SECONDS
+        if _now() >= self._next_sample_at:
+            self._end_interval(self.intake())
 
     def note_cancellation(self, left_seconds: float | None) -> None:
         self._expired += _is_late(left_seconds)
 
     def has_used_up(self, left_seconds: float | None) -> bool:
-        """Return whether a new call has probably spent its time in the backlog."""
-        return _is_late(left_seconds) and self._growth.is_on(_now())
+        """Return whether a new read has spent its time in the backlog, rather than having a short deadline."""
+        return self._delays_reads and _is_late(left_seconds) and self._overload.is_on(_now())
+
+    def _end_interval(self, sample: Intake) -> None:
+        begun, ((kind, _),) = self._begun.total(), self._begun.most_common(1)
+        growth = sample.unaccepted - max(earlier.unaccepted for earlier in self._samples)
+        expired = sample.dead - self._samples[-1].dead + self._expired
+        if not self._is_busy():
+            self._rejected = sample.unaccepted
+        elif growth > MIN_GROWTH * begun or expired > MAX_MISSED_PER_SERVED * begun:
+            self._overload.note_sign(_now())
+            self._on_sign(kind)
+        delay_seconds = INTERVAL_SECONDS * (sample.unaccepted - self._rejected) / (begun + expired)
+        self._delays_reads = kind is Code.OVERLOADED and delay_seconds > LATE_SECONDS
+        self._samples.append(sample)
+        self._begun.clear()
+        self._expired = 0
+        self._next_sample_at = _now() + INTERVAL_SECONDS
 
 
 def _is_late(left_seconds: float | None) -> bool:

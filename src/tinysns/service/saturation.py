@@ -24,7 +24,7 @@ class Saturation:
         """returns whether this master uses most of its capacity"""
         self._queueing = {problem.code: Sustained() for problem in _PROBLEMS}
         self._log = LogLimit(log)
-        self.backlog = Backlog(lambda: self.is_busy(), self._note_sign)  # the master replaces it
+        self.backlog = Backlog(lambda: self.is_busy(), self._note_sign)  # the master replaces `is_busy` later
 
     @property
     def cause(self) -> Problem | None:
