@@ -8,8 +8,8 @@ from tests.ansible.playbook import REPOSITORY
 
 ROLES = sorted(path.parents[1] for path in (REPOSITORY / "roles").glob("*/meta/argument_specs.yml"))
 
-SET_ALONE = ("tinysns_plaintext",)
-"""Settings whose examples do not go with those of the others: this one needs TLS."""
+SET_ALONE = ("tinysns_plaintext", "master_max_waiting_calls")
+"""Settings whose examples do not go with those of the others: they need TLS, and course clients on a router."""
 
 
 def options(role: str) -> dict[str, dict[str, Any]]:

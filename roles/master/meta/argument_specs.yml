@@ -26,8 +26,8 @@ argument_specs:
         type: int
         default: 0
         description: >-
-          New calls of one method that may wait for a master, which rejects further ones with CANCELLED. Set 200 if
-          gRPC stubs overload it; 0 keeps all (0 to 100000)
+          New calls of one method that may wait for a master, after which further ones fail with CANCELLED. Set 200 if
+          gRPC stubs overload it and course clients use a router; 0 keeps all (0 to 100000)
         example: 200
       master_keep_entries:
         type: int
