@@ -9,6 +9,7 @@ from bench.checkout import ROOT
 
 OPTIONS = {
     "grpc.max_reconnect_backoff_ms": 500,
+    "grpc.per_rpc_retry_buffer_size": 2_000_000,
     "grpc.keepalive_time_ms": 6000,
     "grpc.keepalive_timeout_ms": 2000,
     "grpc.http2.ping_timeout_ms": 2000,

@@ -81,7 +81,7 @@ class StubWriter(Writer):
         assert self._sns is not None
         request = CreatePostRequest(author=author, texts=[text_of(author, number)], key=str(uuid.uuid4()))
         try:
-            await self._sns.CreatePost(request)
+            await self._sns.CreatePost(request, timeout=10)
         except grpc.aio.AioRpcError as e:
             raise CannotRun(f"post {number} has failed with {e.code().name}: {e.details()}") from None
 

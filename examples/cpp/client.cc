@@ -15,17 +15,18 @@ using namespace std::chrono_literals;
 std::unique_ptr<Sns::Stub> connect(const std::string& router) {
   auto plaintext = grpc::InsecureChannelCredentials();
   grpc::ClientContext context;
-  context.set_deadline(std::chrono::system_clock::now() + 10s);
+  context.set_deadline(std::chrono::system_clock::now() + 2s);
   MastersRequest request;
   request.set_router(router);
   Masters masters;
   if (!Router::NewStub(grpc::CreateChannel(router, plaintext))->GetMasters(&context, request, &masters).ok()) return {};
+  if (masters.addresses().empty()) throw std::runtime_error("this example needs Tiny SNS 0.9.0 or later");
   std::string target;
-  for (const auto& address : masters.addresses())
-    target += (!target.empty() ? "," : address[0] == '[' ? "ipv6:" : "ipv4:") + address;
+  for (const auto& address : masters.addresses()) target += (target.empty() ? "ipv4:" : ",") + address;
   grpc::ChannelArguments options;
   options.SetServiceConfigJSON(kServiceConfig);
   options.SetInt("grpc.max_reconnect_backoff_ms", 500);
+  options.SetInt("grpc.per_rpc_retry_buffer_size", 2'000'000);
   options.SetInt("grpc.keepalive_time_ms", 6000);
   options.SetInt("grpc.keepalive_timeout_ms", 2000);
   options.SetInt("grpc.http2.ping_timeout_ms", 2000);
@@ -33,17 +34,13 @@ std::unique_ptr<Sns::Stub> connect(const std::string& router) {
   return Sns::NewStub(grpc::CreateCustomChannel(target, plaintext, options));
 }
 
-// Exits, unless the call has succeeded or `may_retry` and a retry can succeed.
+// Throws if the call has failed for good.
 bool succeeded(const grpc::Status& status, bool may_retry) {
-  switch (status.error_code()) {
-    case grpc::OK: case grpc::ALREADY_EXISTS:
-      return true;
-    case grpc::UNAVAILABLE: case grpc::DEADLINE_EXCEEDED: case grpc::CANCELLED: case grpc::RESOURCE_EXHAUSTED:
-      if (may_retry) return false;
-    default:
-      std::cerr << status.error_message() << std::endl;
-      std::exit(1);
-  }
+  using namespace grpc;
+  if (status.ok() || status.error_code() == ALREADY_EXISTS) return true;
+  for (auto code : {UNAVAILABLE, UNKNOWN, INTERNAL, DEADLINE_EXCEEDED, CANCELLED, RESOURCE_EXHAUSTED})
+    if (may_retry && status.error_code() == code) return false;
+  throw std::runtime_error(status.error_message());
 }
 
 // Both attempts have the same key, so the write takes effect once.
@@ -60,12 +57,12 @@ Reply write(Sns::Stub& sns, grpc::Status (Sns::Stub::*method)(grpc::ClientContex
 }
 
 int main(int argc, char** argv) {
-  std::unique_ptr<Sns::Stub> sns;
-  for (int i = 1; i < argc && !sns; i++) sns = connect(argv[i]);
-  if (!sns) {
-    std::cerr << "no router responds; usage: " << argv[0] << " HOST:PORT..." << std::endl;
+  if (argc < 2) {
+    std::cerr << "usage: " << argv[0] << " HOST:PORT..." << std::endl;
     return 2;
   }
+  std::unique_ptr<Sns::Stub> sns;
+  for (int i = 0; !(sns = connect(argv[1 + i % (argc - 1)])); i++) std::this_thread::sleep_for(200ms);
   for (auto user : {"ann", "bob"}) {
     LoginRequest login;
     login.set_user(user);

@@ -36,29 +36,33 @@ func must[T any](value T, err error) T {
 }
 
 func isTemporary(err error) bool {
-	code := status.Code(err)
-	return code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Canceled ||
-		code == codes.ResourceExhausted
+	switch status.Code(err) {
+	case codes.Unavailable, codes.Unknown, codes.Internal, codes.DeadlineExceeded, codes.Canceled, codes.ResourceExhausted:
+		return true
+	}
+	return false
 }
 
-// findMasters returns the addresses from the first router that responds.
+// findMasters asks the routers in turn, until one responds.
 func findMasters(routers []string) (masters []resolver.Address) {
-	for _, router := range routers {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	for attempt := 0; len(masters) == 0; attempt++ {
+		router := routers[attempt%len(routers)]
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		connection := must(grpc.NewClient(router, plaintext))
-		reply, err := pb.NewRouterClient(connection).GetMasters(ctx, &pb.MastersRequest{Router: router})
+		request := &pb.MastersRequest{Router: router}
+		reply, err := pb.NewRouterClient(connection).GetMasters(ctx, request, grpc.WaitForReady(true))
 		cancel()
 		connection.Close()
+		if isTemporary(err) {
+			log.Print("waiting for a router: ", err)
+		} else if len(must(reply, err).Addresses) == 0 {
+			log.Fatal("this example needs Tiny SNS 0.9.0 or later")
+		}
 		for _, address := range reply.GetAddresses() {
 			masters = append(masters, resolver.Address{Addr: address})
 		}
-		if err == nil {
-			return masters
-		}
-		log.Print(err)
 	}
-	log.Fatal("no router responds; usage: client HOST:PORT...")
-	return nil
+	return masters
 }
 
 // write sends the same key in both attempts, so the write takes effect once.
@@ -71,12 +75,16 @@ func write[Q, R any](method func(context.Context, Q, ...grpc.CallOption) (R, err
 }
 
 func main() {
+	if len(os.Args) < 2 {
+		log.Fatal("usage: client HOST:PORT...")
+	}
 	masters := manual.NewBuilderWithScheme("masters")
 	masters.InitialState(resolver.State{Addresses: findMasters(os.Args[1:])})
 	reconnect := backoff.DefaultConfig
 	reconnect.BaseDelay, reconnect.MaxDelay = 100*time.Millisecond, 500*time.Millisecond
 	sns := pb.NewSnsClient(must(grpc.NewClient("masters:///master.tinysns", plaintext, grpc.WithResolvers(masters),
 		grpc.WithDefaultServiceConfig(serviceConfig),
+		grpc.WithDefaultCallOptions(grpc.MaxRetryRPCBufferSize(2_000_000)),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: 5 * time.Second}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 2 * time.Second}))))
 

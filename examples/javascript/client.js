@@ -12,8 +12,8 @@ const proto = fileURLToPath(new URL("../../proto", import.meta.url));
 const files = ["tinysns/wire/v1/router.proto", "tinysns/wire/v1/sns.proto"];
 const loading = { includeDirs: [proto], arrays: true, longs: String }; // a Number would round a position
 const { Router, Sns } = grpc.loadPackageDefinition(protoLoader.loadSync(files, loading)).tinysns.v1;
-const { ALREADY_EXISTS, CANCELLED, DEADLINE_EXCEEDED, INTERNAL, RESOURCE_EXHAUSTED, UNAVAILABLE } = grpc.status;
-const TEMPORARY = [CANCELLED, DEADLINE_EXCEEDED, INTERNAL, RESOURCE_EXHAUSTED, UNAVAILABLE];
+const { CANCELLED, DEADLINE_EXCEEDED, INTERNAL, RESOURCE_EXHAUSTED, UNAVAILABLE, UNKNOWN } = grpc.status;
+const TEMPORARY = [CANCELLED, DEADLINE_EXCEEDED, INTERNAL, RESOURCE_EXHAUSTED, UNAVAILABLE, UNKNOWN];
 const plaintext = grpc.credentials.createInsecure();
 const call = (stub, method, ...rest) => promisify(stub[method]).call(stub, ...rest);
 
@@ -22,9 +22,14 @@ if (routers.length === 0) {
   console.error("usage: node client.js HOST:PORT...");
   process.exit(2);
 }
-const ask = (router) => call(new Router(router, plaintext), "getMasters", { router }, { deadline: Date.now() + 10000 });
-const { addresses } = await Promise.any(routers.map(ask));
-const sns = new Sns(`${addresses[0].startsWith("[") ? "ipv6" : "ipv4"}:${addresses.join(",")}`, plaintext, {
+const patient = () => new grpc.Metadata({ waitForReady: true });
+const notice = setTimeout(console.error, 2000, "waiting for a router");
+const { addresses } = await Promise.any(
+  routers.map((router) => call(new Router(router, plaintext), "getMasters", { router }, patient())),
+);
+clearTimeout(notice);
+if (addresses.length === 0) throw new Error("this example needs Tiny SNS 0.9.0 or later");
+const sns = new Sns(`ipv4:${addresses.join(",")}`, plaintext, {
   "grpc.service_config": readFileSync(`${proto}/service_config.json`, "utf8"),
   "grpc.initial_reconnect_backoff_ms": 100,
   "grpc.max_reconnect_backoff_ms": 500,
@@ -44,7 +49,7 @@ function write(method, fields) {
 await write("login", { user: "ann" });
 await write("login", { user: "bob" });
 await write("follow", { user: "bob", target: "ann" }).catch((error) => {
-  if (error.code !== ALREADY_EXISTS) throw error;
+  if (error.code !== grpc.status.ALREADY_EXISTS) throw error;
 });
 const { position } = await write("createPost", { author: "ann", texts: ["hello from JavaScript"] });
 console.log(`posted at ${position}`);

@@ -27,7 +27,7 @@ BUILD_AND_RUN = {
 
 
 def test_the_recipe_has_the_options_that_tests_and_benchmarks_use() -> None:
-    assert {name: int(value) for name, value in re.findall(r'"(grpc\.\S+)", (\d+)', RECIPE)} == OPTIONS
+    assert {name: int(value) for name, value in re.findall(r'"(grpc\.\S+)", ([\d_]+)', RECIPE)} == OPTIONS
 
 
 @asynccontextmanager

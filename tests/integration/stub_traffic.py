@@ -3,7 +3,6 @@
 import asyncio
 import itertools
 import uuid
-from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
@@ -23,14 +22,13 @@ def new_key() -> str:
 
 
 class StubTraffic:
-    """`retries`: how often the program may retry one call. `failures` counts those by status."""
+    """`retries`: how often the program may retry one call."""
 
     def __init__(self, sns: SnsStub, retries: int) -> None:
         self._sns, self._retries = sns, retries
         self.author, self.follower = (f"{name}-{new_key()}" for name in ("ann", "bob"))
         self.acknowledged: list[tuple[int, str]] = []
         self.received: list[tuple[int, str]] = []
-        self.failures = Counter[str]()
         self.tasks: list[asyncio.Task[None]] = []
         self._numbers = itertools.count()
         self._last_numbers = WRITERS * [-1]
@@ -75,9 +73,9 @@ class StubTraffic:
         request = sns_pb2.CreatePostRequest(author=self.author, texts=[text], key=new_key())
         for retries in itertools.count():
             try:
-                return self.acknowledged.append(((await self._sns.CreatePost(request)).position, text))
-            except grpc.aio.AioRpcError as e:
-                self.failures[e.code().name] += 1
+                reply = await self._sns.CreatePost(request, timeout=10)
+                return self.acknowledged.append((reply.position, text))
+            except grpc.aio.AioRpcError:
                 if retries == self._retries:
                     raise
 

@@ -16,6 +16,7 @@ from tests.integration.methods import certified
 from tests.integration.options import QUICK_ELECTIONS
 from tests.integration.stub_traffic import new_key, stub_traffic
 from tests.service.support import fails
+from tinysns.domain.names import MAX_BATCH_BYTES
 from tinysns.domain.writes import MAX_SESSIONS
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.rpc.bearer import bearer
@@ -70,6 +71,19 @@ async def test_one_retry_outlasts_a_host_that_hangs(service: LocalCluster) -> No
         finally:
             for pid in reversed(pids):
                 os.kill(pid, signal.SIGCONT)
+
+
+async def test_grpc_also_retries_the_largest_post(service: LocalCluster, tag: str) -> None:
+    async with channel_to(service.masters.values()) as channel:
+        sns = SnsStub(channel)
+        for _ in range(10):  # until the stub uses all masters
+            await sns.Login(sns_pb2.LoginRequest(user=tag, key=new_key()))
+        victim = service.master_pid(await service.leader())
+        os.kill(victim, signal.SIGSTOP)
+        asyncio.get_running_loop().call_later(0.5, os.kill, victim, signal.SIGKILL)
+        texts = 16 * [MAX_BATCH_BYTES // 16 * "x"]
+        posts = (sns.CreatePost(sns_pb2.CreatePostRequest(author=tag, texts=texts, key=new_key())) for _ in range(3))
+        assert len({reply.position for reply in await asyncio.gather(*posts)}) == 3
 
 
 async def test_a_registered_name_writes_and_deletes_only_with_its_token(service: LocalCluster, tag: str) -> None:

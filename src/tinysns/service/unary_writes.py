@@ -47,6 +47,7 @@ _NOT_STORED = {
     Outcome.INVALID: "the log entry had no room for this write",
     Outcome.SESSION_EXPIRED: "this master is too far behind the log",
 }
+_OTHER_TOKEN = "a key belongs to the token of its first attempt, so only that token shows the outcome of a retry"
 
 
 class _Call(NamedTuple):
@@ -116,7 +117,8 @@ class UnaryWrites:
         self._requests.record_write(answer, seconds)
         self._saturation.note_write(seconds)
         if error := rejection(write, answer.outcome):
-            raise CallFailed(error.code, error.reason, f"{error}; any further attempt needs a new key", definite=True)
+            advice = _OTHER_TOKEN if answer.outcome is Outcome.DENIED else "any further attempt needs a new key"
+            raise CallFailed(error.code, error.reason, f"{error}; {advice}", definite=True)
         return answer
 
     async def _submit(self, write: Write, key: str, context: Context) -> Answer:
