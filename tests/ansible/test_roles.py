@@ -49,3 +49,15 @@ def test_a_slave_waits_longer_for_a_hanging_master_than_the_voters(
     defaults = yaml.safe_load((REPOSITORY / "roles/slave/defaults/main.yml").read_text())
     written = tomllib.loads(templates.get_template("slave.toml.j2").render(defaults | host | settings))
     assert written.get("silence_seconds") == silence_seconds
+
+
+@pytest.mark.parametrize(("settings", "limit"), [({}, None), ({"master_max_waiting_calls": "200"}, 200)])
+def test_a_master_gets_a_limit_on_waiting_calls_only_if_it_is_set(
+    settings: dict[str, object], limit: int | None
+) -> None:
+    """Masters of 0.8.0 and earlier reject that key."""
+    templates = jinja2.Environment(loader=jinja2.FileSystemLoader(REPOSITORY / "roles/master/templates"))
+    templates.filters["bool"] = bool
+    defaults = yaml.safe_load((REPOSITORY / "roles/master/defaults/main.yml").read_text())
+    written = tomllib.loads(templates.get_template("master.toml.j2").render(defaults | settings))
+    assert written.get("max_waiting_calls") == limit
