@@ -207,21 +207,28 @@ def test_queueing_writes_are_reported_before_the_reads_that_they_delay(
         (6 * [0, 64], 0, True, False, False),  # 64 callers wait for their responses
     ],
 )
-@pytest.mark.parametrize("expire_in_handlers", [False, True])
+@pytest.mark.parametrize(("expire_in_handlers", "is_limited"), [(False, False), (True, False), (True, True)])
 def test_a_backlog_is_reported_within_seconds_and_rejects_only_reads_that_it_has_delayed(
-    unaccepted, expiries: int, is_busy: bool, is_reported: bool, rejects_late_reads: bool, expire_in_handlers: bool
+    unaccepted,
+    expiries: int,
+    is_busy: bool,
+    is_reported: bool,
+    rejects_late_reads: bool,
+    expire_in_handlers: bool,
+    is_limited: bool,
 ) -> None:
     async def check() -> None:
         saturation = Saturation()
         saturation.is_busy, backlog = lambda: is_busy, saturation.backlog
         dead = itertools.count(0, 0 if expire_in_handlers else expiries)
-        backlog.intake = map(Intake, unaccepted, dead).__next__
+        backlog.intake = map(Intake, unaccepted, dead, itertools.repeat(is_limited)).__next__
         for _ in unaccepted:
             for call in range(1000):
                 backlog.note_call(Code.OVERLOADED)
                 backlog.note_cancellation(0.0 if expire_in_handlers and call < expiries else 9.0)
             await asyncio.sleep(1)
-        assert (saturation.cause is not None, backlog.has_used_up(0.01)) == (is_reported, rejects_late_reads)
+        assert (saturation.cause is not None) == is_reported
+        assert backlog.has_used_up(0.01) == (rejects_late_reads and not is_limited)
         assert not any(map(backlog.has_used_up, (0.5, None)))
         await asyncio.sleep(rules.SUSTAINED_SECONDS)
         assert (saturation.cause, backlog.has_used_up(0.01)) == (None, False)

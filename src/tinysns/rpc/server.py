@@ -100,6 +100,7 @@ class Intake(NamedTuple):
 
     unaccepted: int = 0  # they wait in gRPC's core, or it has rejected them
     dead: int = 0  # their callers had left when Python accepted them
+    is_limited: bool = False  # by `max_waiting_calls`. Otherwise, the core rejects almost none
 
 
 class Handlers:
@@ -266,7 +267,8 @@ class Server:
         ports = json.loads(channelz_get_servers(0)).get("server", ())
         started = sum(int(port["data"].get("callsStarted", 0)) for port in ports)
         accepted = self._call_ends.accepted_calls
-        return Intake(unaccepted=started - accepted, dead=accepted - self._call_ends.begun_calls)
+        is_limited = self._max_waiting_calls < MAX_WAITING_CALLS
+        return Intake(started - accepted, accepted - self._call_ends.begun_calls, is_limited)
 
     async def set_serving(self, serving: bool) -> None:
         """Set the result of health checks."""

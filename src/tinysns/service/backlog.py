@@ -2,7 +2,7 @@
 
 Such calls wait in gRPC's core, where no limiter sees them. This *backlog* grows until they expire there or right
 afterwards, or until `max_waiting_calls` rejects them. So an interval on a busy master is a sign of overload if the
-backlog and its rejections grow, or if many calls expire. Callers that wait for their responses cause neither.
+backlog and its rejections grow, or if many calls expire, however short their deadlines are.
 """
 
 import asyncio
@@ -59,7 +59,8 @@ class Backlog:
             self._overload.note_sign(_now())
             self._on_sign(kind)
         delay_seconds = INTERVAL_SECONDS * (sample.unaccepted - self._rejected) / (begun + expired)
-        self._delays_reads = kind is Code.OVERLOADED and delay_seconds > LATE_SECONDS
+        # With a limit, the delay is unknown, but the core keeps it short.
+        self._delays_reads = kind is Code.OVERLOADED and delay_seconds > LATE_SECONDS and not sample.is_limited
         self._samples.append(sample)
         self._begun.clear()
         self._expired = 0
