@@ -11,16 +11,22 @@
 using namespace tinysns::v1;
 using namespace std::chrono_literals;
 
+[[noreturn]] void fail(const std::string& text) {
+  std::cerr << text << std::endl;
+  std::exit(1);
+}
+
 // Returns a stub for all masters, or none if this router does not respond.
 std::unique_ptr<Sns::Stub> connect(const std::string& router) {
   auto plaintext = grpc::InsecureChannelCredentials();
   grpc::ClientContext context;
   context.set_deadline(std::chrono::system_clock::now() + 2s);
+  context.set_wait_for_ready(true);
   MastersRequest request;
   request.set_router(router);
   Masters masters;
   if (!Router::NewStub(grpc::CreateChannel(router, plaintext))->GetMasters(&context, request, &masters).ok()) return {};
-  if (masters.addresses().empty()) throw std::runtime_error("this example needs Tiny SNS 0.9.0 or later");
+  if (masters.addresses().empty()) fail("this example needs Tiny SNS 0.9.0 or later");
   std::string target;
   for (const auto& address : masters.addresses()) target += (target.empty() ? "ipv4:" : ",") + address;
   grpc::ChannelArguments options;
@@ -34,13 +40,12 @@ std::unique_ptr<Sns::Stub> connect(const std::string& router) {
   return Sns::NewStub(grpc::CreateCustomChannel(target, plaintext, options));
 }
 
-// Throws if the call has failed for good.
 bool succeeded(const grpc::Status& status, bool may_retry) {
   using namespace grpc;
   if (status.ok() || status.error_code() == ALREADY_EXISTS) return true;
   for (auto code : {UNAVAILABLE, UNKNOWN, INTERNAL, DEADLINE_EXCEEDED, CANCELLED, RESOURCE_EXHAUSTED})
     if (may_retry && status.error_code() == code) return false;
-  throw std::runtime_error(status.error_message());
+  fail(status.error_message());
 }
 
 // Both attempts have the same key, so the write takes effect once.
@@ -48,7 +53,7 @@ template <class Request, class Reply>
 Reply write(Sns::Stub& sns, grpc::Status (Sns::Stub::*method)(grpc::ClientContext*, const Request&, Reply*),
             Request request) {
   std::random_device random;
-  request.set_key(std::to_string(random()) + "-" + std::to_string(random()) + "-" + std::to_string(random()));
+  request.set_key(std::to_string(std::uniform_int_distribution<uint64_t>()(random)));
   Reply reply;
   for (bool may_retry = true;; may_retry = false) {
     grpc::ClientContext context;
@@ -62,7 +67,8 @@ int main(int argc, char** argv) {
     return 2;
   }
   std::unique_ptr<Sns::Stub> sns;
-  for (int i = 0; !(sns = connect(argv[1 + i % (argc - 1)])); i++) std::this_thread::sleep_for(200ms);
+  for (int i = 0; !(sns = connect(argv[1 + i % (argc - 1)])); i++)
+    std::cerr << "waiting for a router" << std::endl;
   for (auto user : {"ann", "bob"}) {
     LoginRequest login;
     login.set_user(user);

@@ -47,7 +47,7 @@ _NOT_STORED = {
     Outcome.INVALID: "the log entry had no room for this write",
     Outcome.SESSION_EXPIRED: "this master is too far behind the log",
 }
-_OTHER_TOKEN = "a key belongs to the token of its first attempt, so only that token shows the outcome of a retry"
+_OTHER_TOKEN = "a key belongs to the token of its first attempt, so another token needs a new key"
 
 
 class _Call(NamedTuple):
