@@ -153,10 +153,14 @@ def test_an_existing_file_may_start_with_a_tilde(tmp_path: Path, monkeypatch: py
     assert local_paths.resolve("~old.db").exists()
 
 
-@pytest.mark.parametrize(("value", "warnings"), [("$NOT_SET/b", 1), ("./$NOT_SET/b", 0)])
+@pytest.mark.parametrize(
+    ("value", "warnings"),
+    [("$NOT_SET/b", 1), ("./$NOT_SET/b", 1), ("a/of-${NOT_SET}", 1), ("a/$IS_SET/${IS_SET}", 0), ("a/b$", 0)],
+)
 def test_backups_under_an_unset_variable_go_on_with_a_warning(tmp_path, monkeypatch, value, warnings) -> None:
     monkeypatch.chdir(tmp_path)
-    Path(value).mkdir(parents=True)
+    monkeypatch.setenv("IS_SET", "ann")
+    Path("$NOT_SET").mkdir()
     assert local_paths.problem("backup_folder", value) == ""
     assert len([*local_paths.unset_variables({"backup_folder": value})]) == warnings
 

@@ -7,12 +7,14 @@ Releases up to 0.7.0 expanded neither, so they could leave backups in a director
 from __future__ import annotations
 
 import os
+import re
 import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 
 SETTINGS = ("backup_folder", "collect_logs_folder", "pki_folder", "release_file", "restore_from")
 _SAVED_FILES = {"backups": "????????T??????Z*", "logs": "all.log"}
+_VARIABLE = re.compile(r"\$(?:\w+|\{[^}]*\})", re.ASCII)  # as in os.path.expandvars
 
 
 def resolve(path: object) -> Path:
@@ -37,12 +39,12 @@ def problem(name: str, value: object) -> str:
 
 
 def unset_variables(values: Mapping[str, object]) -> Iterator[str]:
-    """Warn of each setting that `problem` accepts only because a directory has the name of its unset variable."""
+    """Warn of each unset variable in a path that `problem` accepts. An error would cost the nightly backup."""
     for name, value in values.items():
-        start = _expanded(value).partition("/")[0]
-        if start.startswith("$") and os.path.exists(start):
+        unset = [variable for variable in _VARIABLE.findall(str(value)) if _expanded(variable) == variable]
+        for variable in [] if problem(name, value) else unset:
             yield (
-                f"{name} starts with {start}, which is not set, so files go to a directory with that literal name."
+                f"{name} contains {variable}, which is not set, so files go to a directory with that literal name."
                 " Set the variable (also for cron), or write the full path."
             )
 
