@@ -8,6 +8,8 @@ import lzma
 import random
 import shutil
 import sqlite3
+import subprocess
+import sys
 import tarfile
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
@@ -169,6 +171,11 @@ def test_a_backup_is_an_sqlite_file_and_its_verification_changes_nothing(intact:
             ("ok", "delete")
         ]
     assert ([*backup.parent.iterdir()], backup.read_bytes()) == ([backup], intact)
+
+
+def test_a_backup_can_be_verified_on_windows(backup: Path) -> None:
+    command = (sys.executable, Path(__file__).parents[1] / "like_windows.py", "backup", "--verify", backup)
+    assert json.loads(subprocess.check_output(command))["posts"] == POSTS
 
 
 def tar_of(data: bytes) -> bytes:

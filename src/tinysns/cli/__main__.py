@@ -214,7 +214,7 @@ def backup(at_least: int, verify: bool, salvage: Path | None, file: Path) -> Non
     """Back up this host's database to FILE, and print a summary.
 
     Run it as root on a cluster host; the service keeps running. playbooks/backup.yml runs it on a standby and fetches
-    the file. --verify and --salvage work on any machine and never modify their input.
+    the file. --verify works on any machine, and --salvage on Linux and macOS. Neither modifies its input.
     """
     if sum(map(bool, (at_least, verify, salvage))) > 1:
         raise click.UsageError("use only one of --at-least, --verify and --salvage")
