@@ -5,6 +5,7 @@ import gzip
 import io
 import json
 import lzma
+import os
 import random
 import shutil
 import sqlite3
@@ -18,7 +19,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from tests.storage.logs import CLUSTER, Log, entry, stage
+from tests.storage.logs import CLUSTER, Log, entry, lose_first_page, stage
 from tinysns.cli.__main__ import main
 from tinysns.domain.writes import Command, Deletion, Login, Register
 from tinysns.storage import backup_file, backups
@@ -218,21 +219,27 @@ def test_a_wrong_file_gets_one_sentence_with_its_name_and_the_cause(intact: byte
 def test_an_edited_backup_is_salvaged_whole(backup: Path) -> None:
     edit(backup, "DELETE FROM posts WHERE author = 'cyd'")
     assert "--salvage" in sns_backup("--verify", backup)[1]
+    if os.geteuid() == 0:  # as with sudo in the operator's home
+        os.chown(backup.parent, 1234, -1)
     status, output = sns_backup("--salvage", backup, salvaged := backup.with_name("salvaged.db"))
     assert (status, json.loads(output)["incomplete_tables"]) == (0, [])
     with closing(sqlite3.connect(backup)) as old, closing(sqlite3.connect(salvaged)) as new:
         assert sorted(new.iterdump()) == sorted(old.iterdump())
+    assert (salvaged.stat().st_mode & 0o777, salvaged.stat().st_uid) == (0o600, backup.parent.stat().st_uid)
     restore_and_use(salvaged)
 
 
-def test_a_salvage_reads_around_lost_pages_and_reports_them(intact: bytes, backup: Path) -> None:
-    data = bytearray(intact)
+@pytest.mark.parametrize("has_users", [True, False])
+def test_a_salvage_reads_around_lost_pages_and_reports_them(backup: Path, has_users: bool) -> None:
+    if not has_users:
+        lose_first_page(backup, "users")
+    data = bytearray(backup.read_bytes())
     for user in ("ann", "cyd"):
         start = data.index(f"post 25 of {user}".encode()) // PAGE_BYTES * PAGE_BYTES
         data[start : start + PAGE_BYTES] = bytes(PAGE_BYTES)
     backup.write_bytes(data)
     status, output = sns_backup("--salvage", backup, salvaged := backup.with_name("salvaged.db"))
-    assert (status, "rows of posts may be lost" in output) == (0, True)
+    assert (status, "rows of posts" in output, f"of about {POSTS} posts" in output) == (0, True, True)
     assert POSTS - 2 * 22 <= backups.check(salvaged).posts < POSTS
     assert backup.read_bytes() == data
 
@@ -241,4 +248,25 @@ def test_a_salvage_reports_rows_that_a_scan_skips_without_an_error(intact: bytes
     data = bytearray(intact)
     data[data.index(b"dee" + b"\1" * 32) // PAGE_BYTES * PAGE_BYTES + 4] ^= 1  # the number of cells in that page
     backup.write_bytes(data)
-    assert backups.salvage(backup, backup.with_name("salvaged.db"))[1] == ["accounts"]
+    assert backups.salvage(backup, backup.with_name("salvaged.db"))[1].incomplete_tables == ["accounts"]
+
+
+@pytest.mark.parametrize(
+    ("lost", "said", "estimated"),
+    [
+        (["posts"], f"saved 0 of about {POSTS} posts", (4, 1, POSTS)),
+        (["post_keys"], f"saved {POSTS} of about {POSTS} posts", (4, 1, POSTS)),
+        (["posts", "post_keys"], "saved 0 posts; no estimate", (4, 1, None)),
+        (["follows"], "of about 1 follows", (4, 1, POSTS)),
+        (["users"], "saved 3 of about 4 users", (4, 1, POSTS)),  # dee has neither posts nor follows
+    ],
+)
+def test_a_salvage_says_how_much_it_lost(backup: Path, lost: list[str], said: str, estimated: tuple[int, ...]) -> None:
+    for name in lost:
+        lose_first_page(backup, name)
+    status, output = sns_backup("--salvage", backup, salvaged := backup.with_name("salvaged.db"))
+    summary = json.loads(output.splitlines()[-1])
+    assert (status, said in output) == (0, True), output
+    assert summary["estimated"] == dict(zip(("users", "follows", "posts"), estimated, strict=True))
+    assert summary["rebuilt_users"] == (3 if lost == ["users"] else 0)
+    restore_and_use(salvaged)

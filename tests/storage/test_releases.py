@@ -47,8 +47,8 @@ def test_a_backup_of_an_earlier_release_restores_whole_and_can_be_salvaged(relea
     releases.unpack(release, tmp_path)
     with closing(sqlite3.connect(database_in_force(tmp_path / "h1/data/state"))) as database:
         database.execute("VACUUM INTO ?", (str(backup := tmp_path / "backup.db"),))  # as these releases make one
-    salvaged, incomplete_tables = backups.salvage(backup, tmp_path / "salvaged.db")
-    assert (salvaged.posts > 0, incomplete_tables) == (True, [])
+    salvaged, losses = backups.salvage(backup, tmp_path / "salvaged.db")
+    assert (salvaged.posts > 0, losses.incomplete_tables) == (True, [])
     assert backups.prepare(tmp_path, backup, "new", 0) == replace(salvaged, has_checksum=False)
     backups.begin(tmp_path, tmp_path / "state")
     with closing(StateMachine.open(tmp_path / "state", "new")) as machine:

@@ -1,6 +1,8 @@
 """Verify and salvage a backup file. Unlike host_backup.py, this needs neither a host nor the native member."""
 
+import os
 import sqlite3
+from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 
@@ -21,12 +23,23 @@ def verify(file: Path) -> dict[str, object]:
 def salvage(source: Path, file: Path) -> dict[str, object]:
     """Write a backup with the readable rows of `source`, and return its summary. Raise click.ClickException."""
     try:
-        found, incomplete_tables = backups.salvage(source, file)
+        found, losses = backups.salvage(source, file)
     except (StateError, OSError) as e:
         raise click.ClickException(str(e)) from None
     except sqlite3.Error as e:  # errors of reading only make the result incomplete
         raise click.ClickException(f"cannot write {file} ({e}); make room, or use a folder on another disk") from None
-    if incomplete_tables:
-        lost = ", ".join(incomplete_tables)
+    if os.geteuid() == 0:  # as for a backup, the owner of the folder fetches the file
+        with suppress(OSError):  # the file is complete, and some file systems refuse this even to root
+            os.chown(file, file.parent.stat().st_uid, -1, follow_symlinks=False)
+    summary = asdict(found) | asdict(losses)
+    if losses.incomplete_tables:
+        for table, estimate in losses.estimated.items():
+            if estimate is None:
+                click.echo(f"sns: saved {summary[table]:,} {table}; no estimate of the loss is possible", err=True)
+            else:
+                click.echo(f"sns: saved {summary[table]:,} of about {estimate:,} {table}", err=True)
+        if losses.rebuilt_users:
+            click.echo(f"sns: rebuilt {losses.rebuilt_users:,} of the users from their posts and follows", err=True)
+        lost = ", ".join(losses.incomplete_tables)
         click.echo(f"sns: rows of {lost} may be lost or changed; see 'Corrupt backups' in docs/operations.md", err=True)
-    return asdict(found) | {"incomplete_tables": incomplete_tables}
+    return summary

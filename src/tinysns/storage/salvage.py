@@ -2,6 +2,7 @@
 
 A scan ends at the first corrupt page, so each table is then also read backwards, and posts and follows user by user.
 Rows between two corrupt pages of one user, or of another table, are lost. Invalid bytes in a post become U+FFFD.
+A corrupt inner page hides all rows below it, so the loss is estimated from the indexes, which have pages of their own.
 
 Rejected: `.recover` of the sqlite3 shell, which not every build has, and which keeps invalid values.
 """
@@ -9,6 +10,7 @@ Rejected: `.recover` of the sqlite3 shell, which not every build has, and which 
 import sqlite3
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
+from dataclasses import dataclass
 from pathlib import Path
 
 from tinysns.domain.positions import MAX_EXACT_INDEX, entry_of
@@ -34,10 +36,37 @@ _LAST_POSITION = f"""
 SELECT max(coalesce((SELECT max(since) FROM users), 0), coalesce((SELECT max(position) FROM posts), 0),
   coalesce((SELECT max(CASE until WHEN {FOREVER} THEN since ELSE max(since, until) END) FROM follows), 0))
 """
+_REBUILD_USERS = """
+INSERT OR IGNORE INTO users SELECT name, min(position) FROM (
+  SELECT author AS name, position FROM posts
+  UNION ALL SELECT user, since FROM follows UNION ALL SELECT target, since FROM follows
+) WHERE name NOT IN (SELECT name FROM users) GROUP BY name
+"""
+# The first count reads the table itself, and each further one reads other pages.
+_COUNTS = {
+    "users": ("SELECT count(since) FROM users", "SELECT user_count FROM meta"),
+    "follows": tuple(
+        f"SELECT count(until) FROM follows {pages} WHERE until = {FOREVER}"
+        for pages in ("NOT INDEXED", "INDEXED BY followers", "INDEXED BY followed")
+    ),
+    "posts": (
+        "SELECT count(time_unix_ns) FROM posts NOT INDEXED",
+        "SELECT count(position) FROM posts INDEXED BY post_keys",
+    ),
+}
 
 
-def copy_valid_rows(source: Path, target: Path) -> list[str]:
-    """Write the new database `target`, and return the tables that may have lost or changed rows. Raise StateError."""
+@dataclass(frozen=True, slots=True)
+class Losses:
+    """What a salvage could not copy."""
+
+    incomplete_tables: list[str]  # they may have lost or changed rows
+    estimated: dict[str, int | None]  # the users, active follows and posts of the source; None: nothing tells
+    rebuilt_users: int  # known only from their posts and follows
+
+
+def copy_valid_rows(source: Path, target: Path) -> Losses:
+    """Write the new database `target`. Raise StateError."""
     write_empty(target, "unknown")
     with (
         closing(connect(source, read_only=True) if has_log(source) else connect_unchanging(source)) as old,
@@ -48,12 +77,22 @@ def copy_valid_rows(source: Path, target: Path) -> list[str]:
             raise StateError(f"{source} has no readable table of Tiny SNS", "use another backup")
         new.execute("BEGIN")
         for table in _WITH_POSITIONS:
-            _copy_table(reader, new, table, tables.pop(table), MAX_EXACT_INDEX)
+            _copy_table(reader, new, table, tables[table], MAX_EXACT_INDEX)
+        rebuilt_users = 0
+        for table in sorted(reader.incomplete_tables & _BY_USER.keys()):
+            rebuilt_users += new.execute(_REBUILD_USERS).rowcount
+            for (user,) in new.execute("SELECT name FROM users"):
+                _copy_rows(reader, new, table, tables[table], MAX_EXACT_INDEX, user)
+        rebuilt_users += new.execute(_REBUILD_USERS).rowcount
+        if rebuilt_users:
+            reader.incomplete_tables.add("users")
         last_index = _copy_meta(reader, new, tables.pop("meta"))
         for table, columns in tables.items():
-            _copy_table(reader, new, table, columns, last_index)
+            if table not in _WITH_POSITIONS:
+                _copy_table(reader, new, table, columns, last_index)
         new.execute("COMMIT")
-    return sorted(reader.incomplete_tables)
+        estimated = {table: reader.estimate(table, new) for table in _COUNTS}
+    return Losses(sorted(reader.incomplete_tables), estimated, rebuilt_users)
 
 
 class _Reader:
@@ -85,6 +124,17 @@ class _Reader:
         except _READ_ERRORS:
             pass
         self.incomplete_tables.add(table)
+
+    def estimate(self, table: str, new: sqlite3.Connection) -> int | None:
+        """Return about how many rows the table had, or None if no count is readable that covers the saved rows."""
+        ((saved,),) = new.execute(_COUNTS[table][0])
+        if table not in self.incomplete_tables:
+            return int(saved)
+        counts = []
+        for query in _COUNTS[table]:
+            with suppress(*_READ_ERRORS):
+                counts += [count for (count,) in self._database.execute(query) if isinstance(count, int)]
+        return max((count for count in counts if count >= saved), default=None)
 
     def rows(self, table: str, columns: Columns, last_index: int, of_user: str = "") -> Iterator[_Row]:
         """Yield the valid rows, some of them twice."""
@@ -120,16 +170,19 @@ class _Reader:
 
 def _copy_table(reader: _Reader, new: sqlite3.Connection, table: str, expected: Columns, last_index: int) -> None:
     reader.check(table)
+    _copy_rows(reader, new, table, expected, last_index)
+
+
+def _copy_rows(
+    reader: _Reader, new: sqlite3.Connection, table: str, expected: Columns, last_index: int, of_user: str = ""
+) -> None:
     if not (columns := reader.columns(table, expected)):
         return
     if columns.keys() < expected.keys() - {"owner"}:  # the first schema had no owners of sessions
         reader.incomplete_tables.add(table)
         return
     insert = f"INSERT OR IGNORE INTO {table}({', '.join(columns)}) VALUES ({', '.join('?' * len(columns))})"
-    new.executemany(insert, reader.rows(table, columns, last_index))
-    if table in _BY_USER and table in reader.incomplete_tables:
-        for (user,) in new.execute("SELECT name FROM users"):
-            new.executemany(insert, reader.rows(table, columns, last_index, user))
+    new.executemany(insert, reader.rows(table, columns, last_index, of_user))
 
 
 def _copy_meta(reader: _Reader, new: sqlite3.Connection, expected: Columns) -> int:
