@@ -23,6 +23,7 @@
     restore_all_held: "{{ ansible_play_hosts | map('extract', hostvars, 'restore_held') }}"
     restore_left: "{{ restore_all_held | tinysns.cluster.interrupted_restores(restore_file.stat.checksum) }}"
     restore_absent: "{{ groups['slaves'] | difference(ansible_play_hosts) | join(', ') }}"
+    restore_found: "{{ master_backup_checked.stdout | from_json }}"
   tasks:
     - name: Look for the backup file
       ansible.builtin.stat:
@@ -108,7 +109,7 @@
       vars:
         restore_new:
           cluster_id: "{{ lookup('ansible.builtin.password', '/dev/null') | to_uuid }}"
-          applied_index: "{{ master_backup_checked.stdout }}"
+          applied_index: "{{ restore_found.first_index }}"
 
     - name: Upload and prepare the backup
       ansible.builtin.import_role:

@@ -5,10 +5,12 @@ The host is this machine. Its `sns` checks no room, like that of an earlier rele
 
 import json
 import os
+import re
+import sqlite3
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
@@ -16,8 +18,9 @@ import yaml
 
 from tests.ansible.playbook import BIN, REPOSITORY, Outcome, play
 from tests.ansible.test_playbooks import only_room, with_another_sns
+from tinysns.domain import levels
 from tinysns.domain.positions import index_after_restore
-from tinysns.storage import backups
+from tinysns.storage import backup_file, backups
 from tinysns.storage.damage import Unreadable
 from tinysns.storage.schema import write_empty
 
@@ -145,6 +148,19 @@ def test_a_backup_names_hosts_with_corrupt_data_and_uses_another_one(tmp_path: P
     else:
         assert (outcome.status, "a: sns.db is damaged" in outcome.prose) == (2, True)
     assert (len([*host.backups.glob("*")]), host.copies()) == (corrupt == 1, [])
+
+
+@pytest.mark.usefixtures("each_ansible")
+def test_a_backup_with_a_newer_schema_is_kept(host: Host) -> None:
+    backup_file.unseal(host.made)
+    with closing(sqlite3.connect(host.made)) as database:
+        database.execute(f"PRAGMA user_version = {levels.NEWEST + 1}")
+    backup_file.seal(host.made)
+    outcome = host.run("backup.yml").succeeded()
+    assert [path.read_bytes() for path in host.backups.iterdir()] == [host.made.read_bytes()]
+    assert re.search(f"WARNING: .* has schema version {levels.NEWEST + 1}", outcome.prose)
+    checked = subprocess.run((sys.executable, REPOSITORY / "scripts/check_backup", host.made), capture_output=True)
+    assert (checked.returncode, checked.stdout) == (3, b"")
 
 
 @pytest.mark.tier("long")  # two runs of Ansible

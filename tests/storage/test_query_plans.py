@@ -26,6 +26,7 @@ READS_ALL = {  # function: why it may
     "schema.complete_schema": "it converts the state of an earlier release, once",
     "database._index_post_keys": "it converts the state of an earlier release, once",
     "integrity.check_integrity": "it checks a received snapshot, or a state after a failed read",
+    "backup_file.read_summary": "it counts the users and posts of a backup",
     "backups.make": "a backup copies everything",
     "backups.check": "it checks and counts a whole backup",
     "backups.prepare": "it moves the sessions of a backup, whose number is limited",
@@ -106,6 +107,7 @@ def _maintain(machine: StateMachine, folder: Path) -> None:
     stage(machine, folder / "snapshot.db", machine.copy_to(folder / "snapshot.db"))
     backups.make(folder / "state", folder / "backup.db", 0, 0)
     backup_file.read_index(folder / "backup.db")
+    backup_file.read_summary(folder / "backup.db")
     lose_first_page(Path(shutil.copy(folder / "backup.db", folder / "corrupt.db")), "posts")
     backups.salvage(folder / "corrupt.db", folder / "salvaged.db")
     backups.prepare(folder, folder / "backup.db", "new", 0)

@@ -1,9 +1,9 @@
 # Verifies the format and the checksum of `master_backup_file` on this machine, and registers `master_backup_checked`.
-# On success, its stdout is the first log index of a restore, if the old hosts have reached `master_backup_indexes`.
-- name: Verify the checksum of the backup
+# Its stdout is the JSON of scripts/check_backup, for old hosts that have reached `master_backup_indexes`.
+- name: Check the backup file
   ansible.builtin.command:
     argv: >-
-      {{ [ansible_playbook_python, role_path ~ '/../../scripts/check_backup', master_backup_file]
+      {{ [ansible_playbook_python, role_path ~ '/../../scripts/check_backup', '--json', master_backup_file]
          + master_backup_indexes | default([]) | map('string') | list }}
   delegate_to: localhost
   vars:

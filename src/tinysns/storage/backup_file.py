@@ -15,9 +15,10 @@ import os
 import shlex
 import sqlite3
 import struct
-from contextlib import closing
+from contextlib import closing, suppress
+from dataclasses import dataclass
 from pathlib import Path
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 from tinysns.domain import levels
 from tinysns.storage.schema import APPLICATION_ID, StateError, connect_unchanging
@@ -39,6 +40,15 @@ _COMPRESSED = {
 }
 _TAR, _TAR_OFFSET = b"ustar", 257
 _COPY_AGAIN = "copy it again, or use another backup"
+
+
+@dataclass(frozen=True)
+class Summary:
+    """What a backup holds. None: it cannot be read."""
+
+    cluster_id: str | None
+    users: int | None
+    posts: int | None
 
 
 def seal(path: Path) -> None:
@@ -75,6 +85,30 @@ def read_index(path: Path) -> int:
             return int(applied_index)
     except (sqlite3.Error, ValueError) as e:
         raise StateError(f"{path} is corrupt: its log index cannot be read", other_backup(path)) from e
+
+
+def read_summary(path: Path) -> Summary:
+    """Describe a verified backup. A corrupt table raises nothing, because the hosts check the integrity later."""
+
+    def read(query: str) -> Any:
+        with suppress(sqlite3.Error, ValueError), closing(connect_unchanging(path)) as database:
+            return database.execute(query).fetchone()[0]
+        return None
+
+    return Summary(
+        read("SELECT CAST(max(cluster_id) AS TEXT) FROM meta"),
+        read("SELECT count(*) FROM users"),
+        read("SELECT count(*) FROM posts"),
+    )
+
+
+def may_be_intact(path: Path) -> bool:
+    """Return whether a file that cannot be restored has a right checksum, or one that cannot be read."""
+    try:
+        with path.open("rb") as file:
+            return _MARK + _sha256(file, path.stat().st_size - _TRAILER_BYTES) == file.read()
+    except OSError:
+        return True
 
 
 def other_backup(path: Path) -> str:
