@@ -82,6 +82,11 @@
         quiet: true
       run_once: true
 
+    - name: Compare the backup with the data that it replaces
+      ansible.builtin.debug:
+        msg: "{{ restore_found | tinysns.cluster.restore_summary(dict(ansible_play_hosts | zip(restore_all_held))) }}"
+      run_once: true
+
     - name: Require a confirmation before replacing users
       ansible.builtin.assert:
         that: restore_unnamed | length == 0

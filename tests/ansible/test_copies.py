@@ -181,7 +181,7 @@ def test_an_upload_counts_twice_between_two_mounts_of_one_disk(host: Host, mount
 @pytest.mark.tier("long")  # three runs of Ansible
 def test_a_restore_keeps_the_reserve_and_leaves_no_upload(host: Host) -> None:
     file = host.made
-    host.run("restore.yml", "-e", f"restore_from={file}", "--check").succeeded()
+    assert "the same cluster, c1" in host.run("restore.yml", "-e", f"restore_from={file}", "--check").succeeded().prose
     refused = host.run("restore.yml", "-e", f"restore_from={file}").prose
     assert f"{file} is damaged" in refused
     assert f" {index_after_restore(HELD['applied_index'])}" in refused, "the log begins after that of the host"

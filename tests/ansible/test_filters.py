@@ -9,9 +9,9 @@ import pytest
 from plugins.lookup.differing import differs
 from tests.ansible.playbook import REPOSITORY
 
-health, layout, interrupted_restores = (
+health, layout, interrupted_restores, restore_summary = (
     runpy.run_path(str(REPOSITORY / f"plugins/filter/{name}.py"))[name]
-    for name in ("health", "layout", "interrupted_restores")
+    for name in ("health", "layout", "interrupted_restores", "restore_summary")
 )
 
 
@@ -103,3 +103,21 @@ def test_content_owner_and_mode_each_make_a_file_differ() -> None:
     wanted = {"sha256": "1", "owner": "root", "mode": "0644"}
     assert not differs(wanted, wanted)
     assert all(differs(wanted, found) for found in (None, *(wanted | {key: "other"} for key in wanted)))
+
+
+def test_a_backup_is_compared_with_the_newest_readable_data_of_each_cluster() -> None:
+    hosts = {
+        "behind": {"cluster_id": "c1", "applied_index": 7, "users": 2, "posts": 7976},
+        "corrupt": {"cluster_id": "c1", "applied_index": 9, "users": 3, "posts": -1},
+        "of_0.8.0": {"cluster_id": "c2", "applied_index": 1, "users": 5},
+        "new": {"cluster_id": "", "applied_index": 0, "users": 0, "posts": 0},
+    }
+    backup = {"cluster_id": "c1", "users": 11, "posts": None, "has_checksum": True}
+    assert restore_summary(backup, hosts) == [
+        "backup    11 users and an unknown number of posts",
+        "origin    the same cluster, c1",
+        "checksum  right",
+        "replaces  3 users and 7,976 posts of cluster c1 on behind, corrupt",
+        "replaces  5 users and an unknown number of posts of cluster c2 on of_0.8.0",
+        "replaces  0 users and 0 posts of no cluster on new",
+    ]

@@ -1,6 +1,10 @@
 """A restore can be interrupted at every step, and replaces data only after a confirmation."""
 
+import json
 import os
+import re
+import subprocess
+import sys
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
@@ -10,7 +14,7 @@ import raftnode
 
 from tests.master.test_founding import Interrupted, settings
 from tests.router.support import free_address
-from tests.storage.logs import entry, lower_level
+from tests.storage.logs import entry, lose_first_page, lower_level
 from tinysns.domain import levels
 from tinysns.domain.positions import end_of, index_after_restore
 from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES, Command, Follow, Login, Post
@@ -19,7 +23,7 @@ from tinysns.master.member_data import ROLLED_BACK
 from tinysns.master.restoring import host_data
 from tinysns.runtime.process import CannotStart
 from tinysns.runtime.settings import MasterSettings
-from tinysns.storage import backups, disk, layout
+from tinysns.storage import backup_file, backups, disk, layout
 from tinysns.storage.backups import Contents
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.retention import Expiry
@@ -139,9 +143,50 @@ def test_a_damaged_host_is_replaced_when_it_is_named(tmp_path: Path, backup: Pat
     (host.data / "state/current").write_text("nowhere\n")
     (host.data / ROLLED_BACK).write_text("said its peers\n")
     assert (host_data(host).state, host_data(host).users) == ("damaged", -1)
+    assert restoring.count_posts(host) == -1
     restore(host, backup, "unknown")
     assert posts(host) == ["hello"]
     assert founding.membership(host).cluster_id == NEW
+
+
+def test_posts_that_cannot_be_counted_prevent_no_restore(tmp_path: Path, backup: Path) -> None:
+    host = host_with_posts(tmp_path / "other")
+    assert (restoring.count_posts(host), restoring.count_posts(settings(tmp_path))) == (1, 0)
+    assert backup_file.read_summary(backup) == backup_file.Summary(OLD, 2, 1)
+    for name in ("posts", "post_keys"):
+        lose_first_page(layout.database_in_force(host.data / "state"), name)
+    assert (restoring.count_posts(host), host_data(host).users) == (-1, 2)
+    restore(host, backup, OLD)
+    for name in ("posts", "post_keys"):
+        lose_first_page(backup, name)
+    assert backup_file.read_summary(backup) == backup_file.Summary(OLD, 2, None)
+
+
+def test_the_commands_in_the_manual_undo_a_restore(tmp_path: Path, backup: Path) -> None:
+    host = host_with_posts(tmp_path / "other")
+    (earlier := host.data / "replaced-earlier/state").mkdir(parents=True)
+    os.utime(earlier, (0, 0))
+    # A killed master leaves its last writes in the write-ahead log.
+    with closing(StateMachine.open(host.data / "state", OLD)) as state:
+        state.apply([entry(AGE + 1, Command(8, 1, Post("ann", ("after the backup",))))], AGE + 1)
+        left = {path: path.read_bytes() for path in layout.database_files(state.database().parent)}
+    for path, content in left.items():
+        path.write_bytes(content)
+    restore(host, backup, OLD)
+    backups.end(host.data)
+
+    manual = (Path(__file__).parents[2] / "docs/operations.md").read_text()
+    commands = "\n".join(re.findall(r"(?m)^    (.*)", manual.partition("### Undo a restore")[2].partition("###")[0]))
+    commands = commands.replace("/srv/data/tinysns", str(host.data)).replace("sudo ", "")
+    commands = commands.replace("/usr/local/bin/sns", f"{sys.executable} -m tinysns.cli")
+    printed = json.loads(subprocess.check_output(("sh", "-ec", commands), env=os.environ | {"HOME": str(tmp_path)}))
+    assert (printed["applied_index"], printed["incomplete_tables"]) == (AGE + 1, [])
+
+    restoring.prepare(host, tmp_path / "undo.db", "third", index_after_restore(BEGIN))
+    restoring.replace(host, NEW)
+    founding.confirm(host)
+    with closing(StateMachine.open(host.data / "state", "third")) as state, closing(Lookups(state)) as lookups:
+        assert [post.text for post in lookups.timeline("bob", 0, 10).posts] == ["hello", "after the backup"]
 
 
 @pytest.mark.parametrize("count", range(1, 24))

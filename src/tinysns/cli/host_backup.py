@@ -57,6 +57,8 @@ def restore(config: Path, phase: str, cluster_id: str, begin_index: int, file: P
             founding.confirm(master)
         elif phase == "end":
             backups.end(master.data)
-        return asdict(restoring.host_data(master)) | {"data": str(master.data)}
+        # Counting reads a whole index, which must not prolong the phases in which the service is down.
+        counted = {"posts": restoring.count_posts(master)} if phase == "look" else {}
+        return asdict(restoring.host_data(master)) | {"data": str(master.data)} | counted
     except (CannotStart, StateError, OSError, sqlite3.Error) as e:
         raise click.ClickException(str(e)) from None

@@ -49,6 +49,18 @@ def host_data(settings: MasterSettings) -> HostData:
     return HostData(state, cluster_id, *_extent(settings.data / "state"), backups.plan(settings.data))
 
 
+def count_posts(settings: MasterSettings) -> int:
+    """Return the number of stored posts, or -1 if they cannot be read. The master may be running."""
+    try:
+        path = database_in_force(settings.data / "state")
+        if path is None:
+            return 0
+        with checked_log(path), closing(connect(path, read_only=True)) as database:
+            return int(database.execute("SELECT count(*) FROM posts").fetchone()[0])
+    except (StateError, sqlite3.Error, OSError, UnicodeDecodeError):  # SQLite's message can quote a corrupt schema
+        return -1
+
+
 def prepare(settings: MasterSettings, backup: Path, cluster_id: str, begin_index: int) -> None:
     """Prepare the backup. Raise StateError, or CannotStart if `replace` could not move the old data."""
     for folder in (settings.data / "log", settings.data / "state"):
