@@ -19,15 +19,21 @@
   max_fail_percentage: 0
   vars:
     restore_path: "{{ restore_from | default('') | tinysns.cluster.local_path }}"
+    restore_is_decrypted: "{{ restore_plain_path | dirname == lookup('tinysns.cluster.temporary_folder') }}"
     restore_planned: "{{ restore_held.plan.cluster_id | default('') == restore_plan.cluster_id }}"
     restore_all_held: "{{ ansible_play_hosts | map('extract', hostvars, 'restore_held') }}"
     restore_left: "{{ restore_all_held | tinysns.cluster.interrupted_restores(restore_file.stat.checksum) }}"
     restore_absent: "{{ groups['slaves'] | difference(ansible_play_hosts) | join(', ') }}"
     restore_found: "{{ master_backup_checked.stdout | from_json }}"
   tasks:
+    - name: Decrypt the backup, if ansible-vault has encrypted it
+      ansible.builtin.set_fact:
+        restore_plain_path: "{{ lookup('tinysns.cluster.decrypted', restore_path) }}"
+      run_once: true
+
     - name: Look for the backup file
       ansible.builtin.stat:
-        path: "{{ restore_path }}"
+        path: "{{ restore_plain_path }}"
         checksum_algorithm: sha256
       delegate_to: localhost
       vars:
@@ -72,15 +78,20 @@
         name: tinysns.cluster.master
         tasks_from: check_backup.yml
       vars:
-        master_backup_file: "{{ restore_path }}"
+        master_backup_file: "{{ restore_plain_path }}"
         master_backup_indexes: "{{ restore_all_held | map(attribute='applied_index') | list }}"
 
     - name: Require an intact backup
       ansible.builtin.assert:
         that: master_backup_checked.rc == 0
-        fail_msg: "Nothing was changed, because {{ master_backup_checked.stderr }}"
+        fail_msg: >-
+          Nothing was changed, because {{ master_backup_checked.stderr if not restore_is_decrypted else
+          master_backup_checked.stderr | replace(restore_plain_path, 'decrypted.db') ~ restore_decrypt }}
         quiet: true
       run_once: true
+      vars:
+        restore_decrypt: >-
+          . To get that file, run `ansible-vault decrypt --output decrypted.db {{ restore_path | quote }}`.
 
     - name: Compare the backup with the data that it replaces
       ansible.builtin.debug:
@@ -122,12 +133,26 @@
         tasks_from: upload.yml
       when: not restore_planned
       vars:
-        master_copy_src: "{{ restore_path }}"
+        master_copy_src: "{{ restore_plain_path }}"
+        master_copy_name: "{{ restore_path }}"
         master_upload_mb: "{{ restore_file.stat.size // 1048576 + 1 }}"
         master_copy_dest: "{{ restore_held.data }}/.tinysns-upload"
         master_copy_command: >-
           /usr/local/bin/sns restore prepare --cluster {{ restore_plan.cluster_id }}
           --begin {{ restore_plan.applied_index }}
+
+    - name: Remove the decrypted copy  # after a failure, Ansible removes it as it exits
+      ansible.builtin.file:
+        path: "{{ restore_plain_path }}"
+        state: absent
+      delegate_to: localhost
+      vars:
+        ansible_become: false
+        ansible_connection: local
+      when: restore_is_decrypted
+      run_once: true
+      changed_when: false
+      check_mode: false
 
 - name: Stop the service
   ansible.builtin.import_playbook: stop.yml

@@ -172,6 +172,52 @@ def test_a_wrong_checksum_is_found_on_this_machine(host: Host) -> None:
     assert f"{host.made} has a wrong checksum" in restore.prose
 
 
+def encrypt(host: Host) -> tuple[Path, str]:
+    """Return an encrypted copy of the backup, and the option with its password."""
+    (password := host.folder / "password").write_text("only for this test\n")
+    option, vault = f"--vault-password-file={password}", host.folder / "vault.db"
+    command = (BIN / "ansible-vault", "encrypt", option, "--output", vault, host.made)
+    subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=True)
+    return vault, option
+
+
+@pytest.mark.usefixtures("each_ansible")
+def test_an_encrypted_backup_reaches_the_host_decrypted_and_leaves_no_copy(
+    host: Host, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    vault, password = encrypt(host)
+    for name in ("ANSIBLE_LOCAL_TEMP", "ANSIBLE_REMOTE_TMP", "TMPDIR"):
+        monkeypatch.setenv(name, str(host.folder))
+    said = host.run("restore.yml", "-e", f"restore_from={vault}", password).prose
+    assert ("checksum right" in said, f"{vault} is damaged" in said) == (True, True), "the host has compared the upload"
+    files = [Path(folder, name) for folder, _, names in os.walk(host.folder) for name in names]
+    assert [file for file in files if file.read_bytes() == host.made.read_bytes()] == [host.made]
+
+
+@pytest.mark.usefixtures("each_ansible")
+@pytest.mark.parametrize("is_encrypted", [False, pytest.param(True, marks=pytest.mark.tier("long"))])
+def test_after_the_upload_a_restore_removes_only_a_decrypted_copy(host: Host, is_encrypted: bool) -> None:
+    file, *options = encrypt(host) if is_encrypted else (host.made,)
+    plays = yaml.safe_load((host.folder / "restore.yml").read_text())
+    plays[-1]["tasks"].append({"assert": {"that": f"(restore_plain_path is exists) != {is_encrypted}"}})
+    (host.folder / "restore.yml").write_text(yaml.safe_dump(plays))
+    host.run("restore.yml", "-e", f"restore_from={file}", "--check", *options).succeeded()
+    assert file.exists()
+
+
+@pytest.mark.tier("long")  # four runs of Ansible
+def test_an_encrypted_backup_that_cannot_be_restored_gets_advice(host: Host) -> None:
+    host.made.write_bytes(host.made.read_bytes().replace(b"c1", b"c2"))
+    vault, password = encrypt(host)
+    decrypt = f"ansible-vault decrypt --output decrypted.db {vault}"
+    corrupt = host.run("restore.yml", "-e", f"restore_from={vault}", password).errors
+    assert ("decrypted.db has a wrong checksum" in corrupt, decrypt in corrupt) == (True, True)
+    (host.folder / "password").write_text("wrong\n")
+    for options in ((), (password,)):
+        refused = host.run("restore.yml", "-e", f"restore_from={vault}", *options).errors
+        assert ("--ask-vault-pass" in refused, decrypt in refused) == (True, True)
+
+
 @pytest.mark.parametrize(("mount_of", "needed_mb"), [("/", 10), ("$2", 20)], ids=["one mount", "two mounts"])
 def test_an_upload_counts_twice_between_two_mounts_of_one_disk(host: Host, mount_of: str, needed_mb: int) -> None:
     script = f'. roles/cluster/files/room.sh; df() {{ echo "{mount_of}"; }}; moving_mb 10 "$@"'

@@ -196,6 +196,7 @@ WRONG_FILES: dict[str, Callable[[bytes], bytes]] = {
     "is compressed with gzip; unpack it with `gunzip": gzip.compress,
     "is compressed with xz; unpack": lzma.compress,
     "is compressed with bzip2; unpack": bz2.compress,
+    "is encrypted with ansible-vault; give": lambda data: b"$ANSIBLE_VAULT;1.1;AES256\n" + data.hex().encode(),
     "is a tar archive; unpack": tar_of,
     "is truncated: it has 40,960 of": lambda data: data[: 10 * PAGE_BYTES],
     "is truncated: it has only 10 bytes; copy": lambda data: data[:10],
@@ -214,6 +215,8 @@ def test_a_wrong_file_gets_one_sentence_with_its_name_and_the_cause(intact: byte
     status, output = sns_backup("--verify", backup)
     assert (status, output.count("\n")) == (1, 1)
     assert f"{backup} {cause}" in output
+    if cause.startswith(("is encrypted", "is compressed")):
+        assert sns_backup("--salvage", backup, backup.with_name("salvaged.db")) == (status, output)
 
 
 def test_an_edited_backup_is_salvaged_whole(backup: Path) -> None:

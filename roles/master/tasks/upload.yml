@@ -1,5 +1,6 @@
 # Part of playbooks/restore.yml: uploads `master_copy_src` of `master_upload_mb` to `master_copy_dest`, and runs
 # `master_copy_command` with that path as its last word. The command moves the file away.
+# Errors call the file `master_copy_name`.
 - name: Remove the upload of an interrupted restore
   ansible.builtin.file:
     path: "{{ master_copy_dest }}"
@@ -45,8 +46,8 @@
         fail_msg: >-
           Nothing was replaced, because {{ inventory_hostname }} cannot restore the backup:
           {{ master_prepared.stderr | default(master_prepared.msg | default('')) | regex_replace('^Error: ', '')
-             | replace('--salvage ' ~ master_copy_dest | quote, '--salvage ' ~ master_copy_src | quote)
-             | replace(master_copy_dest, master_copy_src) }}
+             | replace('--salvage ' ~ master_copy_dest | quote, '--salvage ' ~ master_copy_name | quote)
+             | replace(master_copy_dest, master_copy_name) }}
         quiet: true
   always:
     - name: Remove what is left of the upload

@@ -38,6 +38,7 @@ _COMPRESSED = {
     b"\x28\xb5\x2f\xfd": ("zstd", "unzstd < {} > unpacked.db"),
     b"PK\3\4": ("zip", "unzip {}"),
 }
+_VAULT = b"$ANSIBLE_VAULT"
 _TAR, _TAR_OFFSET = b"ustar", 257
 _COPY_AGAIN = "copy it again, or use another backup"
 
@@ -158,12 +159,18 @@ def _verify_bytes(path: Path, file: BinaryIO) -> bool:
 
 
 def require_unpacked(path: Path) -> None:
-    """Raise StateError for an empty or compressed file or an archive, or OSError."""
+    """Raise StateError for an empty, encrypted or compressed file or an archive, or OSError."""
     with path.open("rb") as file:
         start = file.read(_TAR_OFFSET + len(_TAR))
     if not start:
         raise StateError(f"{path} is empty", _COPY_AGAIN)
     quoted = shlex.quote(str(path))
+    if start.startswith(_VAULT):
+        raise StateError(
+            f"{path} is encrypted with ansible-vault",
+            "give restore.yml the right password with --ask-vault-pass or --vault-password-file, or run"
+            f" `ansible-vault decrypt --output decrypted.db {quoted}`, and use the result",
+        )
     for magic, (kind, command) in _COMPRESSED.items():
         if start.startswith(magic):
             remedy = f"unpack it with `{command.format(quoted)}`, and use the result"
