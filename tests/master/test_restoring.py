@@ -15,6 +15,7 @@ import raftnode
 from tests.master.test_founding import Interrupted, settings
 from tests.router.support import free_address
 from tests.storage.logs import entry, lose_first_page, lower_level
+from tinysns.cli import host_backup
 from tinysns.domain import levels
 from tinysns.domain.positions import end_of, index_after_restore
 from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES, Command, Follow, Login, Post
@@ -149,9 +150,14 @@ def test_a_damaged_host_is_replaced_when_it_is_named(tmp_path: Path, backup: Pat
     assert founding.membership(host).cluster_id == NEW
 
 
-def test_posts_that_cannot_be_counted_prevent_no_restore(tmp_path: Path, backup: Path) -> None:
+def test_posts_that_cannot_be_counted_prevent_no_restore(
+    tmp_path: Path, backup: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     host = host_with_posts(tmp_path / "other")
-    assert (restoring.count_posts(host), restoring.count_posts(settings(tmp_path))) == (1, 0)
+    monkeypatch.setattr(host_backup, "host_settings", lambda *_: host)
+    monkeypatch.setattr(os, "geteuid", lambda: 1)  # root would change the groups of this process
+    assert host_backup.restore(tmp_path, "look", "", 0, None)["posts"] == 1
+    assert restoring.count_posts(settings(tmp_path)) == 0
     assert backup_file.read_summary(backup) == backup_file.Summary(OLD, 2, 1)
     for name in ("posts", "post_keys"):
         lose_first_page(layout.database_in_force(host.data / "state"), name)
