@@ -239,6 +239,8 @@ class Node:
         """
     def transfer(self) -> None:
         """Hands leadership to the best other member, if this one leads. A View reports the change."""
+    def stay_aside(self, stays: bool) -> None:
+        """True: asks the leader to set this member aside, so that it votes, but is the last to lead."""
     def change(self, what: str, node: int) -> None:
         """Makes the node a "voter" or "learner", or does "remove" it, if this member leads and the change is safe.
 

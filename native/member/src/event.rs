@@ -166,6 +166,8 @@ pub enum Event {
     Disk(Disk),
     /// The state machine has left entries waiting for so long, without working. It holds until the next such event.
     StateLag(Duration),
+    /// True: the state machine is wrong, so this member wants to be aside (lag.rs), however fast it is.
+    StayAside(bool),
     /// Propose this change of membership, if this member leads and it is safe. `Action::Decided` follows.
     Change(Change),
 }

@@ -17,6 +17,8 @@ use crate::member::Member;
 
 /// The shortest round trip of a link grows by this with each answer, so that a longer route becomes usual in minutes.
 const ROUND_TRIP_DRIFT: Duration = Duration::from_micros(100);
+/// A member that wants to stay aside reports this lag of its state, which leaders of earlier releases also understand.
+const LAG_TO_STAY_ASIDE: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 pub(crate) struct LagQueries {
@@ -24,6 +26,8 @@ pub(crate) struct LagQueries {
     pub aside: Aside,
     /// See `Event::StateLag`.
     pub state_lag: Duration,
+    /// See `Event::StayAside`.
+    pub stays_aside: bool,
     /// From the commit of an entry until it is durable here.
     log: Stopwatch,
     /// As leader: from the proposal of an entry until its commit.
@@ -149,7 +153,8 @@ impl Member {
         let log = Lag { time: self.lag_queries.log.take(self.now.monotonic), stage: Stage::Log };
         let line = Lag { time: self.lag_queries.pulse_waits, stage: Stage::Line };
         self.lag_queries.pulse_waits /= 2;
-        log.max(line).max(Lag { time: self.lag_queries.state_lag, stage: Stage::State })
+        let state = if self.lag_queries.stays_aside { LAG_TO_STAY_ASIDE } else { self.lag_queries.state_lag };
+        log.max(line).max(Lag { time: state, stage: Stage::State })
     }
 
     fn sample(&mut self, member: NodeId, lag: Lag) {

@@ -288,6 +288,7 @@ impl Member {
             }
             Event::Disk(disk) => self.on_disk_changed(disk),
             Event::StateLag(lag) => self.lag_queries.state_lag = lag,
+            Event::StayAside(stays) => self.lag_queries.stays_aside = stays,
             Event::Change(change) => self.change(change),
         }
     }

@@ -188,6 +188,11 @@ impl Node {
         self.inbox.event(Event::Transfer);
     }
 
+    /// True: asks the leader to set this member aside, so that it votes, but is the last to lead.
+    pub fn stay_aside(&self, stays: bool) {
+        self.inbox.event(Event::StayAside(stays));
+    }
+
     /// Proposes this change of membership, if this member leads and it is safe. `Output::Decided` follows.
     pub fn change(&self, change: Change) {
         self.inbox.event(Event::Change(change));

@@ -154,6 +154,10 @@ impl Node {
         self.node.transfer();
     }
 
+    fn stay_aside(&self, stays: bool) {
+        self.node.stay_aside(stays);
+    }
+
     fn change(&self, what: &str, node: u64) -> PyResult<()> {
         self.node.change(match what {
             "voter" => Change::Voter(node),

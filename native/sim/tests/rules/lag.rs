@@ -194,6 +194,22 @@ fn a_member_that_is_aside_votes_but_is_the_last_to_lead() {
 }
 
 #[test]
+fn a_leader_that_wants_to_stay_aside_hands_over_and_is_passed_over_until_it_no_longer_does() {
+    let mut group = World::idle(4);
+    group.notify(1, Event::StayAside(true));
+    let aside = Aside::from([(1, Stage::State)]);
+    group.until(ms(2000), |group| all_know(group, &aside));
+    group.until_another_leads(1, ms(100));
+    group.pass(ms(100));
+    stays(&mut group, &aside, ms(20_000));
+    group.kill(2, None);
+    group.until_another_leads(2, ms(20));
+    assert_eq!(group.led_by(), 3);
+    group.notify(1, Event::StayAside(false));
+    group.until(ms(7000), |group| all_know(group, &Aside::new()));
+}
+
+#[test]
 fn messages_for_a_disk_that_hangs_do_not_pile_up() {
     let mut group = World::idle(3);
     group.host(2).stall = Some(ms(3000));
