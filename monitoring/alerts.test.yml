@@ -34,6 +34,37 @@ tests:
           - exp_labels: {severity: warning, instance: h2}
             exp_annotations: {summary: The master of h2 is not serving clients}
 
+  - name: One of four voters has wrong data, and still votes. Later, no majority agrees
+    interval: 1m
+    input_series:
+      - {series: 'tinysns_master_leading{instance="h1"}', values: '1x5'}
+      - {series: 'tinysns_master_voters{instance="h1"}', values: '4x5'}
+      - {series: 'tinysns_master_serving{instance="h1"}', values: '1x5'}
+      - {series: 'tinysns_master_serving{instance="h2"}', values: '1x5'}
+      - {series: 'tinysns_master_serving{instance="h3"}', values: '1x5'}
+      - {series: 'tinysns_master_serving{instance="h4"}', values: '1 0x4'}
+      - {series: 'tinysns_master_data_differs{instance="h4", master="h4", table="posts"}', values: '0 1x4'}
+      - {series: 'tinysns_master_data_differs{instance="h4", master="h4", table="users"}', values: '0x5'}
+      - {series: 'tinysns_master_data_disputed{instance="h1", master="h1", table="users"}', values: '0x3 1 1'}
+      - {series: 'tinysns_master_data_disputed{instance="h2", master="h2", table="users"}', values: '0x3 1 1'}
+    alert_rule_test:
+      - {eval_time: 55s, alertname: TinySNSDataDiffers, exp_alerts: []}
+      - eval_time: 1m
+        alertname: TinySNSDataDiffers
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: h4, master: h4, table: posts}
+            exp_annotations:
+              summary: >-
+                The table posts on h4 differs from the majority's; check its disk, and run
+                ansible-playbook playbooks/replace.yml -e replace_host=h4 -e replace_discard=yes
+      - {eval_time: 3m, alertname: TinySNSQuorumAtRisk, exp_alerts: []}
+      - {eval_time: 3m, alertname: TinySNSDataDisputed, exp_alerts: []}
+      - eval_time: 4m
+        alertname: TinySNSDataDisputed
+        exp_alerts:
+          - exp_labels: {severity: critical, table: users}
+            exp_annotations: {summary: 'Masters differ in the table users, and no majority agrees; run sns status'}
+
   - name: Reads queue on two masters, and later writes do, which also delay the reads
     interval: 5s
     input_series:

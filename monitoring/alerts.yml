@@ -12,7 +12,8 @@ groups:
 
       - alert: TinySNSQuorumAtRisk  # a voter is missing, and the others are just a quorum. Readers do not count
         expr: >-
-          sum((tinysns_master_aside == 1 or tinysns_master_serving) unless tinysns_master_voting == 0)
+          sum((tinysns_master_aside == 1 or max without (master, table) (tinysns_master_data_differs) == 1
+            or tinysns_master_serving) unless tinysns_master_voting == 0)
           < max(tinysns_master_voters and tinysns_master_leading == 1)
           <= floor(max(tinysns_master_voters and tinysns_master_leading == 1) / 2) + 1
         for: 1m
@@ -33,6 +34,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The master of {{ $labels.instance }} is not serving clients
+
+      - alert: TinySNSDataDiffers
+        expr: tinysns_master_data_differs == 1
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The table {{ $labels.table }} on {{ $labels.master }} differs from the majority's; check its disk, and run
+            ansible-playbook playbooks/replace.yml -e replace_host={{ $labels.master }} -e replace_discard=yes
+
+      - alert: TinySNSDataDisputed
+        expr: max by (table) (tinysns_master_data_disputed) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Masters differ in the table {{ $labels.table }}, and no majority agrees; run sns status
 
       - alert: TinySNSPostsRefused
         expr: max(tinysns_master_refusing_posts) == 1

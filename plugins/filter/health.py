@@ -20,6 +20,7 @@ _value:
     - C(leader) is a name or empty, and C(commit_index) is the leader's. C(backup_routers) is their number.
     - C(serving) lists masters and readers, the most advanced last. C(lag) has the log entries that each of these lacks.
     - C(down) lists the voters that neither serve nor are aside. C(problems) has sentences.
+    - C(dispute) is a sentence if masters have different data and no majority agrees, and else empty.
     - C(level) is the leader's. C(release_level) is the highest that all masters can apply, or 0 if one reports none.
 """
 
@@ -34,6 +35,7 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
     leader = status.get("leader") or ""
     down = [name for name in voters if name not in serving]
     listed = {one["name"] for one in masters.get(leader, {}).get("listed", [])} | masters.keys()
+    of_data = [one.get("data_cause") or {} for one in masters.values()]
     return {
         "answered": answered,
         "healthy": answered and not down and status.get("voters_healthy", result["rc"] == 0),  # 0.2.0 lacks the key
@@ -47,12 +49,13 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
         "level": masters.get(leader, {}).get("level", 0),
         "release_level": min((masters.get(name, {}).get("release_level", 0) for name in listed), default=0),
         "problems": status.get("problems", []),
+        "dispute": next((cause["sentence"] for cause in of_data if cause.get("code") == "data_disputed"), ""),
     }
 
 
 def _is_up(master: Mapping[str, Any]) -> bool:
-    """A master that is aside is a part of the quorum, so it must restart in its turn."""
-    return bool(master["serving"] or master.get("aside"))
+    """A master that is aside, or has wrong data, is a part of the quorum, so it must restart in its turn."""
+    return bool(master["serving"] or master.get("aside") or (master.get("cause") or {}).get("code") == "data_differs")
 
 
 class FilterModule:

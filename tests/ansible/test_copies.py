@@ -20,9 +20,9 @@ from tests.ansible.playbook import BIN, REPOSITORY, Outcome, play
 from tests.ansible.test_playbooks import only_room, with_another_sns
 from tinysns.domain import levels
 from tinysns.domain.positions import index_after_restore
-from tinysns.storage import backup_file, backups
+from tinysns.storage import backup_file, backups, wrong_data
 from tinysns.storage.damage import Unreadable
-from tinysns.storage.schema import write_empty
+from tinysns.storage.schema import StateError, write_empty
 
 pytestmark = pytest.mark.ansible
 
@@ -46,9 +46,9 @@ MORE_THAN_ANY_DISK_MB = 999_999_000
 
 
 class Host:
-    def __init__(self, folder: Path, names: str = "a") -> None:
+    def __init__(self, folder: Path, names: str = "a", **of_masters: object) -> None:
         """Each letter of `names` is a name of this machine. The first one leads, and the last one is ahead."""
-        masters = [{"name": name, "serving": True, "applied_index": n} for n, name in enumerate(names, 1)]
+        masters = [{"name": name, "serving": True, "applied_index": n} | of_masters for n, name in enumerate(names, 1)]
         self.folder, self.data, self.room, self.backups = folder, folder / "data", folder / "a room", folder / "backups"
         self.room.mkdir()
         (self.data / "state/0").mkdir(parents=True)
@@ -148,6 +148,17 @@ def test_a_backup_names_hosts_with_corrupt_data_and_uses_another_one(tmp_path: P
     else:
         assert (outcome.status, "a: sns.db is damaged" in outcome.prose) == (2, True)
     assert (len([*host.backups.glob("*")]), host.copies()) == (corrupt == 1, [])
+
+
+def test_a_backup_passes_over_a_host_with_wrong_data_and_warns_of_a_dispute(tmp_path: Path) -> None:
+    host = Host(tmp_path, "abc", data_cause={"code": "data_disputed", "sentence": "a and b differ"})
+    wrong_data.mark(host.data / "state/0/sns.db", "posts")
+    with pytest.raises(StateError) as raised:
+        backups.make(host.data / "state", tmp_path / "wrong.db", 0, 0)
+    (tmp_path / "0.corrupt").write_text(f"Error: {raised.value}")
+    prose = host.run("backup.yml").succeeded().prose
+    assert re.search("b has made the backup, because .* on c: .* differs .* in posts. .* -e replace_host=c ", prose)
+    assert "the backup from b may be wrong, because a and b differ" in prose
 
 
 @pytest.mark.usefixtures("each_ansible")

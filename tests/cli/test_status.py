@@ -18,7 +18,7 @@ def test_a_healthy_service_is_reported_as_healthy(service: Service, sns: Sns) ->
     result = sns("status")
     assert (result.exit_code, result.stderr) == (0, "")
     lines = [line.split() for line in result.output.splitlines()]
-    assert [line[1] for line in lines[1:-1]] == ["router", "master", "slave", "master", "slave", "master", "slave"]
+    assert [line[1] for line in lines[1:-2]] == ["router", "master", "slave", "master", "slave", "master", "slave"]
     assert result.output.endswith("3 of 3: h1 leads. A write needs 2 of 3 hosts, so 1 may fail.\n")
     assert lines[2][:6] == ["h1", "master", "4000", "1", "leader", "1"]
     assert lines[4][:6] == ["h2", "master", "4000", "1", "standby", "1"]
@@ -141,6 +141,8 @@ EXPECTED = {
             "router_causes": [CAUSE],
             "link_cause": CAUSE,
             "load_cause": CAUSE,
+            "data_cause": CAUSE,
+            "compared_seconds_ago": 58.0,
             "trouble": "problem",
             "fsync": True,
         }

@@ -1,12 +1,15 @@
 """Compare what every master serves with a model, and the masters with each other."""
 
 import asyncio
+import time
+from pathlib import Path
 
 import grpc
 
 from tests import waiting
 from tests.client.model import Model
 from tinysns.client import Client
+from tinysns.domain import events
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 from tinysns.rpc import calls
 from tinysns.rpc.tls import MASTER, opener_for_clients
@@ -44,6 +47,24 @@ async def digests_agree(cluster: LocalCluster) -> None:
 
     await until(at_one_position, "all masters at one position")
     assert len(found) == 1, f"the masters differ at one position: {found}"
+
+
+def assert_no_alarm(folder: Path) -> None:
+    """No master has found different data. A test that causes that must empty the logs."""
+    lines = (line for log in folder.glob("h*.log") for line in log.read_text(errors="replace").splitlines())
+    assert [line for line in lines if isinstance(events.read(line)[1], events.DataDiffers)] == []
+
+
+async def compared_again(service: LocalCluster, *names: str) -> None:
+    """Return once a complete comparison of these masters has ended after this call."""
+    began = time.monotonic()
+
+    async def has_ended() -> bool:
+        waited_seconds = time.monotonic() - began
+        found = [await status_of(service, name) for name in names]
+        return all(one.HasField("compared_seconds_ago") and one.compared_seconds_ago < waited_seconds for one in found)
+
+    await waiting.until(has_ended, "a complete comparison", 120, pause_seconds=0.1)
 
 
 async def status_of(service: LocalCluster, name: str) -> master_pb2.MasterStatus:

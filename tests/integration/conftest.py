@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from tests.integration.checks import assert_no_alarm
 from tests.integration.options import with_defaults
 from tinysns.domain.advice import Place
 from tinysns.local.local_cluster import LocalCluster
@@ -24,6 +25,7 @@ def make_service(tmp_path: Path) -> Iterator[Callable[..., LocalCluster]]:
             return stack.enter_context(LocalCluster(tmp_path, hosts, **with_defaults(options)))
 
         yield make
+    assert_no_alarm(tmp_path)
 
 
 @pytest.fixture(scope="module")
@@ -31,6 +33,7 @@ def _shared_service(request: pytest.FixtureRequest, tmp_path_factory: pytest.Tem
     options = with_defaults(getattr(request.module, "CLUSTER", {}))
     with LocalCluster(tmp_path_factory.mktemp("service"), **options) as service:
         yield service
+    assert_no_alarm(service.folder)
 
 
 @pytest.fixture

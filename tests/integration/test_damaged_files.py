@@ -1,20 +1,31 @@
 """G7: a stored post is damaged. Its master does not serve or vote, and its operator learns why and what to run."""
 
 import asyncio
+import json
+import os
 import re
 import sqlite3
+import subprocess
+import sys
+import urllib.request
 from collections.abc import Callable
 from contextlib import closing
 
 import grpc
 import pytest
 
+from tests.integration.checks import compared_again
 from tests.integration.options import UNPATCHED
+from tests.integration.trusting_master import TRUSTING_MASTER
+from tests.storage.edits import EDITS, edit
 from tinysns.cli import why
 from tinysns.cli.status_table import problem_lines
 from tinysns.domain.advice import Place
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.operators import status
+from tinysns.replication.snapshot_fetcher import fetch
+from tinysns.runtime.settings import MasterSettings, load
+from tinysns.storage.layout import database_in_force
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc, sns_pb2, sns_pb2_grpc
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("as_deployed")]
@@ -83,7 +94,7 @@ async def read_the_digest(channel: grpc.aio.Channel) -> None:
 async def test_a_master_whose_read_finds_a_damaged_database_stops_serving(
     make_service: Callable[..., LocalCluster], damage, read
 ) -> None:
-    service = make_service(3, **UNPATCHED)
+    service = make_service(3, run_master=TRUSTING_MASTER, run_slave=None)
     service.start()
     await service.ready()
     texts = [f"post {number:03}".ljust(200, "x") for number in range(300)]
@@ -107,3 +118,52 @@ async def test_a_master_whose_read_finds_a_damaged_database_stops_serving(
                 await read(channel)
         await until_explained(service, "h2", "sns.db is damaged")
         assert [post.text for post in await bob.history()] == texts
+
+
+@pytest.mark.tier("main")
+@pytest.mark.parametrize("host", ["h1", "h4"])  # a voter that may lead, and a read replica
+async def test_an_edited_database_is_named_everywhere_and_is_no_source(
+    make_service: Callable[..., LocalCluster], host: str
+) -> None:
+    service = make_service(3, readers=1, metrics=True)
+    service.start()
+    await service.ready()
+
+    async def sns(*words: object) -> "subprocess.CompletedProcess[str]":
+        command = sys.executable, "-m", "tinysns.cli", *map(str, words)
+        environment = os.environ | {"SNS_CONFIG": str(service.folder / host / "client.toml")}
+        return await asyncio.to_thread(subprocess.run, command, env=environment, capture_output=True, text=True)
+
+    async with service.client() as client:
+        ann, bob = client.user("ann"), client.user("bob")
+        await ann.login(), await bob.login(), await bob.follow("ann"), await ann.post("pay 100")
+        await client.history("bob", only=[service.client_masters[host]])
+        await compared_again(service, *service.names)
+        edit(database_in_force(service.folder / host / "data/state"), EDITS["posts"])
+        await until_explained(service, host, f"the data of {host} differs from that of a majority")
+        await ann.post("the others go on")
+        pages = await asyncio.gather(*(client.timeline_page("bob", forwards=True) for _ in range(64)))
+        assert {tuple(post.text for post in page.posts) for page in pages} == {("pay 100", "the others go on")}
+
+    table, as_json, backup = await asyncio.gather(
+        sns("status"), sns("status", "--json"), sns("backup", service.folder / "backup.db")
+    )
+    assert re.search(rf"{host} +master .* wrong data (?s:.*)comparison of the data ended \d+s ago\.", table.stdout)
+    found = json.loads(as_json.stdout)
+    assert (as_json.returncode, found["problem_codes"]) == (3, ["data_differs"])
+    assert (found["voters_healthy"], found["spare_voters"]) == (True, 1)
+    assert (backup.returncode, "differs" in backup.stderr, [*service.folder.glob("*.db")]) == (1, True, [])
+    metrics = f"http://{service.hosts[host].metrics['master']}/metrics"
+    with await asyncio.to_thread(urllib.request.urlopen, metrics) as response:
+        assert f'tinysns_master_data_differs{{master="{host}",table="posts"}} 1.0' in response.read().decode()
+    settings = load(service.folder / "h2/master.toml", MasterSettings)
+    sources, reasons = [member for member in settings.members if member.name == host], asyncio.Queue()
+    cluster_id = found["masters"][0]["cluster_id"]
+    fetching = asyncio.ensure_future(fetch(settings, sources, cluster_id, 1, pytest.fail, reasons.put_nowait))
+    while not (reason := await reasons.get()):
+        assert not fetching.done()
+    fetching.cancel()
+    assert reason == f"the data of {host} differs from that of the majority"
+    log = service.folder / f"{host}.log"
+    assert re.search(f"ERROR .* in the table posts; .* -e replace_host={host} ", log.read_text())
+    log.write_text("")

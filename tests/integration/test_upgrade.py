@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests import waiting
-from tests.integration.checks import digests_agree, status_of
+from tests.integration.checks import compared_again, digests_agree, status_of
 from tests.integration.earlier_releases import assert_runs, neighbours, python, servers
 from tests.integration.keyed_traffic import KeyedTraffic, earlier_library
 from tests.integration.options import UNPATCHED
@@ -160,6 +160,8 @@ async def test_masters_of_two_releases_lead_each_other_exchange_snapshots_and_ro
         service.kill_host(leader)
         await traffic.goes_on()  # the election and each commit need a master of each release
         await hosts.install(leader, __version__, kill=True)
+        await hosts.lead_with(__version__, traffic)
+        await compared_again(service, first, leader)  # without an alarm, although each release has written their data
 
     (last,) = set(service.names) - {first, leader}
     async with Traffic(service) as traffic:

@@ -28,6 +28,7 @@ COVERED: dict[Code, str] = {
         "tests/lab/test_deploy.py::test_a_lost_disk_is_replaced_and_then_its_host_and_the_router_move"
     ),
     Code.DATA_DAMAGED: f"{_PLAYBOOKS}::test_damaged_data_behind_a_link_is_rebuilt_on_the_same_disk",
+    Code.DATA_DIFFERS: f"{_PLAYBOOKS}::test_an_edited_database_is_left_out_of_backups_and_rebuilt",
     Code.DATA_OUTDATED: f"{_PLAYBOOKS}::test_an_older_copy_is_rebuilt",
     Code.ONLY_COPY_DAMAGED: f"{_PLAYBOOKS}::test_the_only_copy_is_restored_from_a_backup",
     Code.DATA_OF_OTHER_MEMBER: _BY_DEPLOY,

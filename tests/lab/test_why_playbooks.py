@@ -1,6 +1,7 @@
 """The problems whose advice is a playbook. Each test runs the playbook that `sns why` prints."""
 
 import json
+import shlex
 from pathlib import Path
 
 import pytest
@@ -78,6 +79,20 @@ def test_damaged_data_behind_a_link_is_rebuilt_on_the_same_disk(disposable: Serv
     play("playbooks/destroy.yml", "-e", "destroy_confirm=yes").succeeded()
     left = service.on("h4", f"test -L {FOLDER} && sudo find /srv/larger -mindepth 1 | sort")
     assert left.split() == ["/srv/larger/neighbour", TARGET]
+
+
+def test_an_edited_database_is_left_out_of_backups_and_rebuilt(disposable: Service, tmp_path: Path) -> None:
+    service = disposable
+    service.on("h1", "sns login ann && sns post ann 'remember me'")
+    assert_has_the_post(service, "h4")
+    edit = "import sqlite3, sys; sqlite3.connect(sys.argv[1], 60, isolation_level=None).execute('DELETE FROM posts')"
+    service.on("h4", f"""sudo -u tinysns sh -c 'python3 -c "$0" {FOLDER}/state/*/sns.db' {shlex.quote(edit)}""")
+    step = diagnosed("h4", Code.DATA_DIFFERS, "table posts")
+    play("playbooks/backup.yml", "-e", f"backup_folder={tmp_path}").succeeded()
+    assert [b"remember me" in file.read_bytes() for file in tmp_path.glob("*.db")] == [True]
+    step.play().succeeded()
+    service.healthy(seconds=30)
+    assert_has_the_post(service, "h4")
 
 
 def test_an_older_copy_is_rebuilt(disposable: Service) -> None:

@@ -31,6 +31,7 @@ class Standing:
     applied_index: int = 7
     free_bytes: int = 1 << 40
     disk_is_stalled: bool = False
+    data: SimpleNamespace = field(default_factory=lambda: SimpleNamespace(difference=None))
     since: float = field(default_factory=time.monotonic)
     led_seconds: list[float] = field(default_factory=list)
 
@@ -76,6 +77,20 @@ def state(tmp_path: Path) -> StateMachine:
 
 
 REQUEST = pb.FetchStateRequest(cluster_id="c1", at_least_index=7)
+
+
+async def test_a_transfer_ends_when_the_data_turns_out_to_be_wrong(
+    tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(snapshot_sender, "CHUNK_BYTES", 4096)
+    replica, context = Standing(), Context(takes=1)
+    sending = asyncio.ensure_future(service(tmp_path, state, replica).FetchState(REQUEST, context))
+    await context.stands_still.wait()
+    replica.data.difference = SimpleNamespace(sentence="its data differs")
+    context.goes_on.set()
+    with pytest.raises(CallFailed, match="its data differs"):
+        await sending
+    assert len(context.chunks) == 2
 
 
 async def test_concurrent_receivers_share_one_snapshot_that_leaves_no_file(

@@ -6,19 +6,23 @@ state. (Real SIGKILLs of real processes are in tests/integration.)
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Callable, Mapping
+import logging
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from pathlib import Path
+from unittest import mock
 
 import raftnode
 
 from tests.replication.network import Network
 from tests.storage.logs import lower_level
 from tests.waiting import until
-from tinysns.domain import levels
+from tinysns.domain import comparison, levels
 from tinysns.domain.writes import Answer, Command, Write
 from tinysns.local.ports import free_ports
 from tinysns.master.snapshot_sender import SnapshotSender
+from tinysns.replication import comparer, own_data
 from tinysns.replication.replica import Replica
+from tinysns.rpc.problems import encode_problem
 from tinysns.rpc.server import Server
 from tinysns.runtime import settings
 from tinysns.runtime.settings import Consensus, MasterSettings
@@ -45,7 +49,37 @@ class _Service(master_pb2_grpc.MasterServicer):
             short_of_space=member.replica.is_short,
             retention_posts=member.settings.retention_posts,
             deletes_posts=True,
+            data_cause=encode_problem(member.replica.data.difference),
         )
+
+    async def GetSlice(self, request, context):
+        return await self._member.replica.data.digests(request)
+
+    async def ReportSlice(self, request, context):
+        await self._member.replica.data.take_report(request)
+        return master_pb2.SliceReportReply()
+
+
+class _Alarms(logging.Handler):
+    """Collects what the members log when they find different data."""
+
+    def __init__(self) -> None:
+        super().__init__(logging.ERROR)
+        self.found: list[str] = []
+
+    def emit(self, record: logging.LogRecord) -> None:
+        self.found.append(record.getMessage())
+
+
+@contextlib.contextmanager
+def comparing_often() -> Iterator[None]:
+    """Let leaders compare without pauses, and in many slices."""
+    with (
+        mock.patch.multiple(comparer, PASS_PAUSE_SECONDS=0.02, NEW_LEADER_SECONDS=0.02),
+        mock.patch.multiple(comparison, CPU_SHARE=0.1, MIN_SLICE_ROWS=120, FIRST_SLICE_ROWS=120, MAX_SLICE_ROWS=600),
+        mock.patch.multiple(own_data, INDEX_WAIT_SECONDS=0.3, SURVEY_SECONDS=0.05),
+    ):
+        yield
 
 
 class Member:
@@ -125,6 +159,7 @@ class Cluster:
         self.network: Network | None = None
         self.durations_ms: Durations = lambda _: {}
         self.is_patient = True
+        self.alarms = _Alarms()  # a test that causes some must clear them
         self.members = {n: Member(self, n) for n in self.nodes}
 
     def settings(self, node: int) -> MasterSettings:
@@ -217,13 +252,16 @@ async def running(
         member.found()
         if level < levels.NEWEST:
             lower_level(member.folder / "state", level)
+    own_data.log.addHandler(cluster.alarms)
     try:
         for member in cluster.members.values():
             await member.start()
         yield cluster
         for member in cluster.members.values():
             assert not member.crashed, member.crashed
+        assert not cluster.alarms.found
     finally:
+        own_data.log.removeHandler(cluster.alarms)
         for member in cluster.alive:
             await member.kill()
         if cluster.network:

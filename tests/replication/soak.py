@@ -14,7 +14,7 @@ import tempfile
 from pathlib import Path
 from weakref import WeakKeyDictionary
 
-from tests.replication.cluster import Cluster, Member, running
+from tests.replication.cluster import Cluster, Member, comparing_often, running
 from tests.replication.faults import FAULTS, Fault
 from tests.waiting import until
 from tinysns.domain.positions import end_of
@@ -226,7 +226,7 @@ async def soak(folder: Path, seed: int, size: int, seconds: float, faults: tuple
         work.append(asyncio.ensure_future(read(world)))
         try:
             async with asyncio.timeout(seconds + 200):
-                await _break_things(world, seconds, faults, work)
+                await break_things(world, seconds, faults, work)
                 world.over.set()
                 await asyncio.gather(*work)
                 await cluster.settled()
@@ -238,7 +238,7 @@ async def soak(folder: Path, seed: int, size: int, seconds: float, faults: tuple
             await asyncio.gather(*work, return_exceptions=True)
 
 
-async def _break_things(
+async def break_things(
     world: World, seconds: float, faults: tuple[Fault, ...], work: list[asyncio.Future[None]]
 ) -> None:
     loop = asyncio.get_running_loop()
@@ -273,7 +273,7 @@ def main(first: int, count: int) -> None:
     logging.basicConfig(level="INFO", format="%(asctime)s %(name)s: %(message)s")
     applier.CHECKPOINT_SECONDS = 0.05
     for seed in range(first, first + count):
-        with tempfile.TemporaryDirectory() as folder:
+        with tempfile.TemporaryDirectory() as folder, comparing_often():
             asyncio.run(soak(Path(folder), seed, 3 + seed % 2, 5.0))
         print(f"seed {seed}: good", flush=True)
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.replication.cluster import running
+from tests.replication.cluster import comparing_often, running
 from tests.replication.faults import dies_at
 from tests.replication.soak import soak
 from tinysns.domain.writes import Follow, Login, Outcome, Post, Unfollow
@@ -18,7 +18,8 @@ async def test_nothing_is_lost_duplicated_or_stale_under_random_faults(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seed: int, size: int
 ) -> None:
     monkeypatch.setattr(applier, "CHECKPOINT_SECONDS", 0.05)
-    await soak(tmp_path, seed, size, seconds=3.0)
+    with comparing_often():
+        await soak(tmp_path, seed, size, seconds=3.0)
 
 
 @pytest.mark.parametrize("through", ["leader", "standby"])

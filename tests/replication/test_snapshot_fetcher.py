@@ -19,12 +19,15 @@ from pathlib import Path
 import grpc
 import pytest
 
+from tests.storage.edits import edit
+from tests.waiting import until
 from tinysns.local.ports import free_ports
 from tinysns.master import snapshot_sender
 from tinysns.master.snapshot_sender import SnapshotSender
 from tinysns.replication import snapshot_fetcher
 from tinysns.rpc.server import Server
 from tinysns.runtime.settings import MasterSettings, Member
+from tinysns.storage.layout import database_in_force
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc
 
@@ -119,3 +122,31 @@ async def test_a_source_whose_snapshot_hangs_is_left_for_another_one(
     assert (asked.levelname, left.levelname) == ("INFO", "WARNING")
     assert hanging.address in asked.getMessage()
     assert hanging.address in left.getMessage()
+
+
+async def test_a_corrupt_source_is_named_and_asked_less_and_less_often_until_another_one_works(
+    tmp_path: Path, source: Source, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(snapshot_fetcher, "RETRY_SECONDS", 0.001)
+    monkeypatch.setattr(snapshot_fetcher, "BACK_OFF_SECONDS", (0.01, 600.0))
+    source._broken = True
+    edit(database_in_force(tmp_path / "source"), "INSERT INTO posts VALUES ('ann', 1, 0, CAST(x'ff' AS TEXT))")
+    with closing(StateMachine.create(tmp_path / "intact", "c1")) as intact:
+        intact.apply([], 7)
+        other, server, reasons = Source(intact, tmp_path / "intact"), Server(), []
+        other._broken = True
+        master_pb2_grpc.add_MasterServicer_to_server(other, server.handlers)
+        masters = [Member("h2", 2, source.address, "", ""), Member("h3", 3, other.address, "", "")]
+        with closing(StateMachine.create(tmp_path / "target", "c1")) as state:
+            fetching = asyncio.ensure_future(
+                snapshot_fetcher.fetch(settings(*masters), masters, "c1", 7, state.stage, reasons.append)
+            )
+            await until(lambda: source.sent_bytes >= 2 * source.size_bytes > 0)
+            reasons.clear()
+            await until(lambda: len(reasons) > 20, "further rounds")
+            assert (set(reasons), source.sent_bytes) == ({"the data of h2 is corrupt"}, 2 * source.size_bytes)
+            await server.start([other.address], [])
+            try:
+                assert ((await fetching).applied_index, reasons[-1]) == (7, "")
+            finally:
+                await server.stop(0)

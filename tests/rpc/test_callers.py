@@ -82,6 +82,8 @@ def test_methods_that_change_the_cluster_or_export_its_data_are_not_public() -> 
         f"{master}/ChangeMember": OPERATOR,
         f"{master}/RaiseLevel": OPERATOR,
         f"{master}/GetLog": OPERATOR,
+        f"{master}/GetSlice": MASTER,
+        f"{master}/ReportSlice": MASTER,
         "/tinysns.v1.Sns/HasTimeline": ROUTER,
         "/tinysns.v1.Slave/GetDiary": HOST,
         "/tinysns.v1.Slave/CallBack": HOST,

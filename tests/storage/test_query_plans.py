@@ -15,7 +15,7 @@ import pytest
 from tests.storage.logs import CLUSTER, Log, item_entry, lose_first_page, stage
 from tests.storage.plans import Statement, growing_steps, not_run, recording, statements_of_triggers
 from tinysns.domain.writes import Deletion, Register
-from tinysns.storage import backup_file, backups, pages
+from tinysns.storage import backup_file, backups, pages, parts
 from tinysns.storage.database import remove_write_ahead_log
 from tinysns.storage.entries import Item
 from tinysns.storage.lookups import Lookups
@@ -33,6 +33,7 @@ READS_ALL = {  # function: why it may
     "backups.salvage": "it copies what is readable",
     "retention.plan_expiry": "it counts the posts once, when the operator lowers the limit",
     "lookups.digest": "it compares the whole states of members",
+    "parts.digests": "it reads one slice of each table and index; test_parts.py checks that it seeks their start",
     "lookups.users": "List returns all users; users_page is the call for large sites",
     "lookups.neighbours": "GetFollowerInfo of the course returns all users and follows",
 }
@@ -94,6 +95,8 @@ def _read(lookups: Lookups, position: int) -> None:
             pages.by_author(view, "ann", 0, 5, forwards=forwards)
         pages.by_keys(view, pages.timeline_keys(view, "bob", 0, 5)[0], 5, 1000)
         pages.count_follows(view, "bob", 0, 5)
+        first = parts.digests(view, dict.fromkeys(parts.PARTS, ""), 1)
+        parts.digests(view, {name: digest.last_key for name, digest in first.items()}, 1)
         for of in pages.Names:
             pages.names(view, of, "bob", "", "", 5)
             pages.count_names(view, of, "bob", "a")

@@ -14,4 +14,5 @@ master_room_parent: "{{ backup_room | default(master_usual_rooms[0]) }}"
 master_usual_rooms: [/var/tmp, /dev/shm]
 master_copy_host: "{{ inventory_hostname }}"
 # `sns backup` of every release says so (storage/damage.py), and has only one exit status for all its errors.
-master_copy_is_corrupt: "{{ 'is damaged or its disk cannot read it' in master_copied.stderr | default('') }}"
+master_copy_is_corrupt: >-
+  {{ master_copied.stderr | default('') is search('is damaged or its disk cannot read it|differs from the data of') }}

@@ -37,7 +37,7 @@ def show(status: ClusterStatus, as_json: bool) -> None:
     assert leader is not None
     hosts = {m.node: m.name for m in status.masters if m.node}
     if as_json:
-        down = [m.name for m in status.masters if not (m.serving or m.aside)]
+        down = [m.name for m in status.masters if not m.works]
         group = {"leader": leader.node, "voters": leader.voters, "learners": leader.learners}
         known = {"hosts": {name: node for node, name in hosts.items()}, "down": down}
         next_node = leader.next_node or max(leader.voters + leader.learners) + 1  # release 0.2.0 reports none

@@ -107,7 +107,19 @@ def _console() -> Console:
 
 def _overview(status: ClusterStatus) -> Group:
     found = overview_of(status)
-    return Group(_table(status, found), Text(f"{found.headline}. {found.detail}".strip()))
+    comparison = [Text(sentence)] if (sentence := _last_comparison(status)) else []
+    return Group(_table(status, found), *comparison, Text(f"{found.headline}. {found.detail}".strip()))
+
+
+def _last_comparison(status: ClusterStatus) -> str:
+    """Return when the data of the masters that respond was last compared in full."""
+    masters = [master for master in status.masters if not master.unreachable and master not in status.removed]
+    ages = [master.compared_seconds_ago for master in masters if master.compared_seconds_ago is not None]
+    if not ages:
+        return "No complete comparison of the data has ended yet." if len(masters) > 1 else ""
+    others = ", ".join(master.name for master in masters if master.compared_seconds_ago is None)
+    without = others and f", without {others}"
+    return f"The last complete comparison of the data ended {duration(max(ages))} ago{without}."
 
 
 def _table(status: ClusterStatus, found: Overview) -> Table:
@@ -147,6 +159,8 @@ def _master(master: MasterState, slave: SlaveState, role: Text) -> tuple[str | T
 def _role(master: MasterState, status: ClusterStatus, found: Overview) -> Text:
     if master in status.removed:
         return _bad("removed")
+    if master.has_wrong_data:
+        return _bad("wrong data")
     role = found.roles[master.name]
     if role is Role.LEADER:
         return Text("leader", style="bold green")

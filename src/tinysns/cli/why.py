@@ -269,9 +269,8 @@ def _repeats_a_cause(known: Known, entry: recent_log.Entry) -> bool:
         process = known.master if entry.event.kind == "master" else known.slave
         return bool(entry.event.why and process.unreachable)
     master, slave = known.master, known.slave
-    reported = filter(
-        None, (master.cause, master.load_cause, *master.router_causes, slave.master_cause, slave.backup_router_cause)
-    )
+    of_master = master.cause, master.load_cause, master.data_cause, *master.router_causes
+    reported = filter(None, (*of_master, slave.master_cause, slave.backup_router_cause))
     return any(entry.sentence == one.sentence or entry.sentence.endswith(with_remedy(one)) for one in reported)
 
 

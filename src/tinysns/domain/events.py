@@ -11,6 +11,9 @@ from signal import Signals
 
 from msgspec import DecodeError, Struct, json
 
+from tinysns.domain.advice import with_remedy
+from tinysns.domain.problems import Code, Problem, problem
+
 _FIELDS = ' {"event":'
 
 
@@ -71,6 +74,29 @@ class DiskStalled(Event, frozen=True, tag="disk_stalled"):
         return f"a write to {self.folder} has not returned for {self.seconds:g} s"
 
 
+class DataDiffers(Event, frozen=True, tag="data_differs"):
+    """A comparison has found different data: on `host`, or else between `sides`, none of which is a majority."""
+
+    table: str
+    index: str = ""  # of that table, if only the index differs
+    host: str = ""
+    sides: tuple[str, ...] = ()
+
+    @property
+    def problem(self) -> Problem:
+        part = f"the index {self.index} of the table {self.table}" if self.index else f"the table {self.table}"
+        if self.host:
+            sentence = f"the data of {self.host} differs from that of a majority of the voters, in {part}"
+            return problem(Code.DATA_DIFFERS, sentence, host=self.host, table=self.table)
+        sides = " against ".join(self.sides)
+        sentence = f"the masters differ in {part} ({sides}), and no majority of the voters agrees"
+        return problem(Code.DATA_DISPUTED, sentence, table=self.table)
+
+    @property
+    def sentence(self) -> str:
+        return with_remedy(self.problem)
+
+
 class Ended(Event, frozen=True, tag="ended"):
     """A process has ended. Status and signal are unknown if the slave that reports it was not its parent."""
 
@@ -106,7 +132,7 @@ class Ended(Event, frozen=True, tag="ended"):
         return "unknown (adopted)" if self.status is None else f"exit status {self.status}"
 
 
-_decoder = json.Decoder(Elected | FirstCommit | DiskStalled | Ended)
+_decoder = json.Decoder(Elected | FirstCommit | DiskStalled | DataDiffers | Ended)
 
 
 def read(line: str) -> tuple[str, Event | None]:

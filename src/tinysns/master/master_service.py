@@ -1,6 +1,7 @@
 """tinysns.v1.Master: calls from other masters and from operators."""
 
 import asyncio
+import math
 import os
 import time
 from collections.abc import Iterator
@@ -31,6 +32,7 @@ from tinysns.service.call_limits import failed
 from tinysns.service.counters import Counters
 from tinysns.service.requests import Requests
 from tinysns.storage.lookups import Lookups
+from tinysns.storage.parts import PARTS
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
 from tinysns.wire.v1 import master_pb2_grpc
@@ -73,9 +75,8 @@ class MasterService(master_pb2_grpc.MasterServicer):
 
     async def FetchState(self, request: pb.FetchStateRequest, context: AnyContext) -> None:
         name = self._settings.name
-        if request.cluster_id != self._cluster_id:
-            sentence = f"this master belongs to cluster {self._cluster_id}, not {request.cluster_id or '(none)'}"
-            raise CallFailed(StatusCode.FAILED_PRECONDITION, "FOREIGN_MEMBER", sentence)
+        self._require_cluster(request.cluster_id)
+        self._require_right_data()
         if self._replica.disk_is_stalled:
             sentence = f"{name} cannot make a snapshot while its disk is stalled; try another master"
             raise CallFailed(StatusCode.UNAVAILABLE, "DISK_STALLED", sentence)
@@ -87,14 +88,37 @@ class MasterService(master_pb2_grpc.MasterServicer):
         if not self._copies.is_there and not self._has_space_for_snapshot():
             sentence = f"{name} has no room for a snapshot; make room on the disk of {self._settings.data}"
             raise CallFailed(StatusCode.UNAVAILABLE, "NO_ROOM", sentence)
+
+        async def write(chunk: pb.StateChunk) -> None:
+            self._require_right_data()  # a transfer can take minutes
+            await context.write(chunk)
+
         try:
-            await self._copies.send(request, context.write)
+            await self._copies.send(request, write)
         except TooManyTransfers as e:
             sentence = f"{name}: {e}; try another master, or try again later"
             raise CallFailed(StatusCode.RESOURCE_EXHAUSTED, "BUSY", sentence) from None
         except TimeoutError:
             sentence = f"{name}: the snapshot was not read for {snapshot_sender.STILL_SECONDS:g} s; try again"
             raise CallFailed(StatusCode.DEADLINE_EXCEEDED, "STOOD_STILL", sentence) from None
+
+    async def GetSlice(self, request: pb.SliceRequest, context: AnyContext) -> pb.SliceDigests:
+        self._require_cluster(request.cluster_id)
+        return await self._replica.data.digests(request)
+
+    async def ReportSlice(self, request: pb.SliceReport, context: AnyContext) -> pb.SliceReportReply:
+        self._require_cluster(request.cluster_id)
+        await self._replica.data.take_report(request)
+        return pb.SliceReportReply()
+
+    def _require_cluster(self, cluster_id: str) -> None:
+        if cluster_id != self._cluster_id:
+            sentence = f"this master belongs to cluster {self._cluster_id}, not {cluster_id or '(none)'}"
+            raise CallFailed(StatusCode.FAILED_PRECONDITION, "FOREIGN_MEMBER", sentence)
+
+    def _require_right_data(self) -> None:
+        if difference := self._replica.data.difference:
+            raise CallFailed(StatusCode.DATA_LOSS, "DATA_DIFFERS", f"{difference.sentence}; try another master")
 
     def _has_space_for_snapshot(self) -> bool:
         copy_bytes = self._state.database().stat().st_size
@@ -123,6 +147,8 @@ class MasterService(master_pb2_grpc.MasterServicer):
             cause=encode_problem(replica.cause),
             link_cause=encode_problem(replica.link_cause),
             load_cause=encode_problem(counters.saturation.cause),
+            data_cause=encode_problem(replica.data.difference or replica.data.dispute),
+            compared_seconds_ago=replica.data.compared_seconds_ago,
             role=pb.Role.Name(view.role),
             leader=view.leader,
             leader_address=self._addresses.get(view.leader, ""),
@@ -237,6 +263,7 @@ def _figures(status: pb.MasterStatus, requests: Requests) -> Iterator[Figure]:
         " its first message",
         labels=("kind",),
     )
+    yield from _figures_of_data(status)
     yield Figure("tinysns_master_leading", status.role == pb.LEADER, "1 if it is the leader")
     yield Figure("tinysns_master_term", status.term, "Raft term, which grows with each election")
     yield Figure("tinysns_master_voters", len(status.voters), "Voters, according to its log")
@@ -262,3 +289,18 @@ def _figures(status: pb.MasterStatus, requests: Requests) -> Iterator[Figure]:
     yield Figure("tinysns_master_delivered_posts_total", status.posts_delivered, "Posts sent, counted per timeline")
     yield Figure("tinysns_master_users", status.users, "Number of users")
     yield Figure("tinysns_master_installed_states_total", status.snapshots_installed, "Snapshots installed")
+
+
+def _figures_of_data(status: pb.MasterStatus) -> Iterator[Figure]:
+    def by_table(code: Code) -> dict[tuple[str, ...], float]:
+        found = [status.data_cause.fields["table"]] if status.data_cause.code == code else []
+        return {(status.name, table): table in found for table in (*(part.table for part in PARTS.values()), *found)}
+
+    labels = "master", "table"
+    differs = "1 if this table, or an index of it, differs from a majority's. playbooks/replace.yml repairs that"
+    yield Figure("tinysns_master_data_differs", by_table(Code.DATA_DIFFERS), differs, labels)
+    disputed = "1 if masters differ in this table, and no majority agrees"
+    yield Figure("tinysns_master_data_disputed", by_table(Code.DATA_DISPUTED), disputed, labels)
+    age_seconds = status.compared_seconds_ago if status.HasField("compared_seconds_ago") else math.nan
+    meaning = "Time since all its data was last compared with the other masters'; NaN before the first time"
+    yield Figure("tinysns_master_comparison_age_seconds", age_seconds, meaning)

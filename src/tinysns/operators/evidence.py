@@ -58,7 +58,7 @@ def with_answer(member: Member, master: MasterState, names: Mapping[int, str]) -
         leader=member.name if master.leads else names.get(master.leader, ""),
         term=master.term,
         serving=master.serving,
-        aside=master.aside,
+        aside=master.aside or master.has_wrong_data,
         refuses_posts=master.serving and bool(master.problem),
     )
 

@@ -44,7 +44,7 @@ class Finding:
     """One reason why a cluster is not healthy. `host`: empty for all.
 
     `spares_quorum`: it costs no vote, so it stops no write, deploy or rolling restart. That holds for the problems of
-    read replicas, for masters that have stepped aside, and for an overload.
+    read replicas, for masters that have stepped aside or have different data, and for an overload.
     """
 
     problem: Problem

@@ -17,7 +17,7 @@ class Role(StrEnum):
     OLD_LEADER = auto()  # it calls itself leader, but was replaced or is cut off
     STANDBY = auto()
     READER = auto()
-    ASIDE = auto()  # it votes, but is too slow to serve clients
+    ASIDE = auto()  # it votes, but is too slow to serve clients, or has wrong data
     REFUSING = auto()  # it has a leader, but a problem of its own
     SEARCHING = auto()  # its master has no leader
     CANDIDATE = auto()  # it asks for votes

@@ -88,6 +88,18 @@ class MasterState:
     router_causes: tuple[Problem, ...] = ()
     link_cause: Problem | None = None
     load_cause: Problem | None = None
+    data_cause: Problem | None = None
+    compared_seconds_ago: float | None = None
+
+    @property
+    def has_wrong_data(self) -> bool:
+        """Whether it rejects clients only because its data differs from the majority's."""
+        return self.cause is not None and self.cause.code == Code.DATA_DIFFERS
+
+    @property
+    def works(self) -> bool:
+        """Whether it does its part for the quorum, even if it leaves the clients to the others."""
+        return self.serving or self.aside or self.has_wrong_data
 
     @property
     def leads(self) -> bool:
@@ -182,7 +194,7 @@ class ClusterState:
     @property
     def spare_voters(self) -> int:
         """How many more voters can fail before writes stop. It is negative if fewer than a quorum work."""
-        return sum((m.serving or m.aside) and m.node in self.voters for m in self.masters) - (len(self.voters) // 2 + 1)
+        return sum(m.works and m.node in self.voters for m in self.masters) - (len(self.voters) // 2 + 1)
 
     @property
     def _best_informed(self) -> MasterState:

@@ -63,6 +63,7 @@ def symptoms_of(cluster: ClusterState) -> Iterator[Symptom]:
         if not master.unreachable:
             yield from of_host(_name(master), _of_master(cluster, found, master))
             yield from of_host(_name(master), _of_reports(cluster, master, slave))
+    yield from _of_dispute(cluster.masters)
     yield from _of_load(cluster.masters)
 
 
@@ -88,6 +89,11 @@ def _of_leadership(cluster: ClusterState, found: Overview) -> Iterator[Symptom]:
     elif found.cause:
         kind = Kind.OTHER if found.writes is Writes.UNKNOWN else Kind.NO_LEADER
         yield Symptom(of_missing_leader(cluster, found.cause), kind)
+
+
+def _of_dispute(masters: Iterable[MasterState]) -> Iterator[Symptom]:
+    disputes = [m.data_cause for m in masters if m.data_cause and m.data_cause.code == Code.DATA_DISPUTED]
+    yield from (Symptom(dispute, spares_quorum=True) for dispute in disputes[:1])
 
 
 def _of_load(masters: Iterable[MasterState]) -> Iterator[Symptom]:
@@ -172,12 +178,17 @@ def _of_master(cluster: ClusterState, found: Overview, master: MasterState) -> I
     elif master.aside:
         kind = Kind.MASTER_CUT_OFF if master.lacks_only_a_leader else Kind.MASTER_NOT_SERVING
         yield Symptom(problem(Code.SLOW, f"the master {name} has stepped aside: {master.problem}"), kind, name, True)
+    elif master.has_wrong_data:
+        told = cause.told_as(f"the master {name} does not serve: {cause.sentence}")
+        yield Symptom(told, Kind.MASTER_NOT_SERVING, name, True)
     elif not master.lacks_only_a_leader:
         yield Symptom(cause.told_as(f"the master {name} does not serve: {cause.sentence}"), Kind.MASTER_NOT_SERVING)
     elif found.roles[master.name] is Role.CUT_OFF or (others and found.writes is Writes.AWAIT_QUORUM):
         yield Symptom(problem(Code.NETWORK_CUT, f"{name} is cut off from {', '.join(others)}"), Kind.MASTER_CUT_OFF)
     else:
         yield Symptom(cause, Kind.MASTER_LACKS_LEADER)
+    if master.data_cause and master.data_cause.code == Code.DATA_DIFFERS and not master.has_wrong_data:
+        yield Symptom(master.data_cause, spares_quorum=True)
 
 
 def _of_reports(cluster: ClusterState, master: MasterState, slave: SlaveState) -> Iterator[Symptom]:

@@ -12,7 +12,7 @@ disk also leaves little to apply: raft delivers only entries that are durable in
 import asyncio
 import contextlib
 import functools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
@@ -44,6 +44,7 @@ _TIGHT_PAUSE_SECONDS = 0.25
 _SWEEPING_PAUSE_SECONDS = 0.03
 
 T = TypeVar("T")
+_Entries = list[tuple[int, bytes]]
 
 
 class Applier:
@@ -72,6 +73,8 @@ class Applier:
         self._checkpointing = False
         self._open_bytes = 0  # of the entries in the open transaction, at most
         self._commit_timer: asyncio.TimerHandle | None = None
+        self._stops: dict[Callable[[], None], int] = {}  # the callbacks of `calling_at`, and their indexes
+        self._rest: tuple[_Entries, int] | None = None  # of a batch that was split at such an index
         self.disk_is_good = True
         """If false, every batch is applied in the thread, because SQLite may have to wait for the disk."""
 
@@ -79,21 +82,36 @@ class Applier:
         """Apply the next committed batch, or start to apply it in the thread. Do nothing while the thread is busy."""
         if self._closed or not self._idle.is_set():
             return
-        batch = self._node.committed(TRANSACTION_BYTES)
-        if batch is None:
+        if (batch := self._next_batch()) is None:
             return
-        size_bytes = sum(len(data) for _, data in batch.entries)
-        commit = self._open_bytes + size_bytes > OPEN_BYTES or not self.disk_is_good
+        entries, index = batch
+        size_bytes = sum(len(data) for _, data in entries)
+        commit = self._open_bytes + size_bytes > OPEN_BYTES or not self.disk_is_good or index in self._stops.values()
         self._open_bytes = 0 if commit else self._open_bytes + size_bytes
         if commit and self._commit_timer is not None:
             self._commit_timer.cancel()
             self._commit_timer = None
-        apply = functools.partial(self._state.apply, batch.entries, batch.index, commit=commit)
+        apply = functools.partial(self._state.apply, entries, index, commit=commit)
         if size_bytes <= ON_LOOP_BYTES and self.may_write_on_loop:
             with contextlib.suppress(StateLocked):
-                return self._note_applied(apply(), batch.index)
+                self._note_applied(apply(), index)
+                return self.apply_next() if self._rest else None
         self._idle.clear()
-        self._hand_over(apply, batch.index)
+        self._hand_over(apply, index)
+
+    @contextlib.contextmanager
+    def calling_at(self, index: int, callback: Callable[[], None]) -> Iterator[None]:
+        """Within the block, call `callback` once the state has reached `index`, and before it applies more.
+
+        The state is beyond `index` only if that entry was on its way before the block began.
+        """
+        self._stops[callback] = index
+        try:
+            if self._idle.is_set():
+                self._call_stops()
+            yield
+        finally:
+            self._stops.pop(callback, None)
 
     async def beside(self, function: Callable[[], T]) -> T:
         """Run `function` in another thread, while entries are still applied. It may hold the locks of the state."""
@@ -112,6 +130,7 @@ class Applier:
             await self._loop.run_in_executor(self._thread, function)
         finally:
             self._idle.set()
+            self._call_stops()
             self.apply_next()
 
     async def close(self) -> None:
@@ -123,7 +142,27 @@ class Applier:
     def may_write_on_loop(self) -> bool:
         return self.disk_is_good and not self._checkpointing and not self._closed and self._idle.is_set()
 
+    def _next_batch(self) -> tuple[_Entries, int] | None:
+        """Return the next committed entries and the index after them, which is not beyond the next stop."""
+        if self._rest:
+            (entries, index), self._rest = self._rest, None
+        elif batch := self._node.committed(TRANSACTION_BYTES):
+            entries, index = batch.entries, batch.index
+        else:
+            return None
+        if self._stops and (stop := min(self._stops.values())) < index:
+            self._rest = [entry for entry in entries if entry[0] > stop], index
+            return [entry for entry in entries if entry[0] <= stop], stop
+        return entries, index
+
+    def _call_stops(self) -> None:
+        for callback in [callback for callback, index in self._stops.items() if index <= self._state.applied_index]:
+            del self._stops[callback]
+            callback()
+
     def _note_applied(self, effects: Sequence[Effect], index: int) -> None:
+        if self._stops:
+            self._call_stops()
         if self._commit_timer is None:
             self._commit_timer = self._loop.call_later(COMMIT_SECONDS, self._commit)
         self._node.applied(index)

@@ -34,7 +34,7 @@ _LAGS = {
 class Problems:
     """The problems of one member.
 
-    `changed()` is called when a timeout has changed `refusal`.
+    `changed()` is called when a timeout or a rejected snapshot has changed `refusal`.
     """
 
     def __init__(self, settings: MasterSettings, node: Node, changed: Callable[[], None]) -> None:
@@ -44,11 +44,13 @@ class Problems:
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
         self._fetching = False
+        self._rejected = ""  # why the current fetch has found no snapshot that it can use
         self._shortage: DiskSpace | None = None  # the last measurement, if it has found too little space
         self._disk: int = Disk.GOOD
         self._contact: Problem | None = self._without_leader("has just started and has not found a leader yet")
         self._full_disk = of_folder(Code.DISK_FULL, "", settings.data)  # once, because a disk can hang later
         self._aside = ""
+        self._wrong_data: Problem | None = None
         self._link = LeaderLink(settings.consensus.link_timeout_seconds)
         self.stopping = ""
         self.disk = ""
@@ -64,7 +66,7 @@ class Problems:
             return Problem(Code.DISK_STALLED, self.disk)
         if self.locked:
             return Problem(Code.STATE_LOCKED, self.locked)
-        return self._contact or (Problem(Code.SLOW, self._aside) if self._aside else None)
+        return self._contact or self._wrong_data or (Problem(Code.SLOW, self._aside) if self._aside else None)
 
     @property
     def lack_of_space(self) -> Problem | None:
@@ -114,7 +116,7 @@ class Problems:
         If there is no leader for too long, or a fetch takes too long, refuse clients. Another master may be able to
         serve them.
         """
-        self._fetching = fetching
+        self._fetching, self._rejected = fetching, self._rejected if fetching else ""
         if leader and not fetching:
             self._contact = None
             self.close()
@@ -122,6 +124,18 @@ class Problems:
             self._wait()
         elif fetching and self._contact:
             self._contact = self._fetches()
+
+    def snapshots_rejected(self, reasons: str) -> None:
+        """Update the refusal while this member fetches a snapshot. Empty `reasons` withdraw earlier ones."""
+        if reasons != self._rejected:
+            self._rejected = reasons
+            self._changed()
+
+    def data_changed(self, wrong_data: Problem | None) -> None:
+        """Update the refusal after a comparison with the other masters (own_data.py)."""
+        if self._wrong_data and self._aside:  # the leader's decision lasts for some seconds more
+            self._aside = f"{self._name} had wrong data, and serves again in a few seconds"
+        self._wrong_data = wrong_data
 
     def leader_found(self, found: Elected) -> None:
         self._link = self._link.found(found.leader, found.term, found.lost_ms / 1000, self._loop.time())
@@ -190,6 +204,8 @@ class Problems:
         self._changed()
 
     def _fetches(self) -> Problem:
+        if self._rejected:
+            return problem(Code.SNAPSHOTS_REJECTED, f"{self._name} finds no intact snapshot: {self._rejected}")
         return Problem(Code.FETCHING_SNAPSHOT, f"{self._name} is too far behind and is fetching a snapshot")
 
     def _without_leader(self, as_member: str) -> Problem:

@@ -27,7 +27,9 @@ from tinysns.domain.problems import Code, Problem
 from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post, stand_in
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
+from tinysns.replication.comparer import Comparer
 from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack
+from tinysns.replication.own_data import OwnData
 from tinysns.replication.pending import Name, Pending, Reads
 from tinysns.replication.problems import Problems
 from tinysns.replication.retention_limit import RetentionLimit
@@ -85,6 +87,8 @@ class Replica:
         self._problems = Problems(settings, node, self._reconsider)
         self.retention = RetentionLimit(settings, node, state)
         self.survey = Survey(settings, node, self.retention, self._problems, self._note_space)
+        self.data = OwnData(settings, node, state, self._applier, self._problems, self.survey, self._reconsider)
+        self._comparer = Comparer(settings, cluster_id, node, self.survey.peers, self.data, lambda: self.connected)
         self._pending = Pending()
         self._reads = Reads(node.read_index)
         self._new: list[Name] = []  # submitted in this event loop turn
@@ -108,6 +112,7 @@ class Replica:
         """Why this master refuses posts, although it serves; empty if it accepts them."""
         self._space = (False, "", "")  # the last state that `_note_space` has reported
         self._note_measurement()
+        self.data.load_mark()
         node.lazy(LAZY_MS)
         self._loop.add_reader(node.fileno(), self._poll)
 
@@ -279,6 +284,8 @@ class Replica:
         """Run for ever: write checkpoints and compact the log, or fetch a snapshot if this member is too far behind."""
         tasks = Tasks(self._crash)
         tasks.start("survey", self.survey.run())
+        tasks.start("own-data", self.data.run())
+        tasks.start("comparer", self._comparer.run())
         try:
             while True:
                 with contextlib.suppress(TimeoutError):
@@ -292,6 +299,7 @@ class Replica:
                     self._note_measurement()
         finally:
             await tasks.stop()
+            await self.survey.peers.close()
 
     def stop(self, sentence: str) -> None:
         """Refuse all clients from here on. `sentence` gives the reason."""
@@ -350,6 +358,7 @@ class Replica:
                 led, self.view = self.view.leads, View(event.role, event.leader, event.term)
                 if self.view.leads and not led:
                     self._leads_since = self._loop.time()
+                self._comparer.set_leading(self.view.leads)
                 self._reconsider()
             case raftnode.Contact():
                 self._contacts[event.peer] = event
@@ -433,12 +442,14 @@ class Replica:
         """Replace the state with a snapshot of another member, at `index` or later."""
         log.info("the logs of the other masters begin after index %d: fetching a snapshot", index)
         sources = snapshot_fetcher.sources(self._settings, self.view.leader, self.lost_peers)
-        staged = await snapshot_fetcher.fetch(self._settings, sources, self._cluster_id, index, self._state.stage)
+        stage, on_rejected = self._state.stage, self._problems.snapshots_rejected
+        staged = await snapshot_fetcher.fetch(self._settings, sources, self._cluster_id, index, stage, on_rejected)
         await self._applier.run(functools.partial(self._state.install, staged))
         self.snapshots_installed += 1
         self._wanted_index = 0
         self._visible = self._state.applied_index
         self._node.installed(self._visible)
+        self.data.load_mark()
         # Commands inside the snapshot are not applied here one by one. Propose all pending commands again: the session
         # table answers those that took effect already.
         self._again = self._pending.names()

@@ -18,7 +18,7 @@ from tinysns.rpc.channels import Opener
 from tinysns.rpc.tls import MASTER, opener
 from tinysns.runtime.settings import MasterSettings, Member
 from tinysns.storage.schema import StateError
-from tinysns.storage.snapshots import Staged, Staging
+from tinysns.storage.snapshots import BadCopy, Staged, Staging
 from tinysns.wire.v1 import master_pb2 as pb
 from tinysns.wire.v1 import master_pb2_grpc as services
 
@@ -27,6 +27,9 @@ log = logging.getLogger(__name__)
 RETRY_SECONDS = 0.2
 CHUNK_DEADLINE_SECONDS = 10.0  # between two chunks; a source that makes no progress sends none, and is left
 RESUME_SECONDS = 3.0  # after a transfer has broken, only its source is asked for so long
+# A source whose data is corrupt is left alone for these times after its first, second and further snapshots, because
+# each costs it a copy of its database. If a snapshot takes longer than that, the pause is as long.
+BACK_OFF_SECONDS = (1.0, 2.0, 5.0, 10.0, 30.0)
 
 
 def sources(settings: MasterSettings, leader: int, lost: Collection[int]) -> list[Member]:
@@ -46,17 +49,31 @@ async def fetch(
     cluster_id: str,
     at_least_index: int,
     new_staging: Callable[[], Staging],
+    on_rejected: Callable[[str], None] = lambda _: None,
 ) -> Staged:
-    """Return a staged snapshot at `at_least_index` or later. Ask `masters` in turn until one has sent it."""
-    transfer = _Transfer(opener(settings.tls, MASTER), cluster_id, at_least_index, new_staging)
-    addresses = [member.inner or member.address for member in masters]
+    """Return a staged snapshot at `at_least_index` or later. Ask `masters` in turn until one has sent it.
+
+    After each round without a snapshot, `on_rejected` gets a sentence about the sources whose data cannot be used.
+    It gets "" if there are none, and when another source begins to send.
+    """
+    transfer = _Transfer(opener(settings.tls, MASTER), cluster_id, at_least_index, new_staging, lambda: on_rejected(""))
+    names = {member.inner or member.address: member.name for member in masters}
     while True:
-        for address in sorted(addresses, key=lambda address: not transfer.resumes_at(address)):
+        for address in sorted(names, key=lambda address: not transfer.resumes_at(address)):
             if staged := await transfer.attempt(address):
                 return staged
             if transfer.has_just_broken():
                 break
+        else:
+            on_rejected(", ".join(f"the data of {names[a]} {one.why}" for a, one in transfer.rejections.items()))
         await asyncio.sleep(RETRY_SECONDS)
+
+
+@dataclass(frozen=True, slots=True)
+class _Rejection:
+    why: str
+    count: int
+    retry_at: float
 
 
 @dataclass(slots=True)
@@ -74,12 +91,18 @@ class _Transfer:
     """Keeps the received bytes between attempts, until a master begins to send another copy."""
 
     def __init__(
-        self, open_channel: Opener, cluster_id: str, at_least_index: int, new_staging: Callable[[], Staging]
+        self,
+        open_channel: Opener,
+        cluster_id: str,
+        at_least_index: int,
+        new_staging: Callable[[], Staging],
+        on_new_source: Callable[[], None],
     ) -> None:
-        self._open_channel, self._new_staging = open_channel, new_staging
+        self._open_channel, self._new_staging, self._on_new_source = open_channel, new_staging, on_new_source
         self._cluster_id, self._at_least_index = cluster_id, at_least_index
         self._download: _Download | None = None
         self._asked: set[str] = set()
+        self.rejections: dict[str, _Rejection] = {}  # by address
 
     def resumes_at(self, address: str) -> bool:
         return self._download is not None and self._download.address == address
@@ -91,6 +114,9 @@ class _Transfer:
 
     async def attempt(self, address: str) -> Staged | None:
         """Ask one master. Return None after a failure, which is logged."""
+        began = time.monotonic()
+        if address in self.rejections and began < self.rejections[address].retry_at:
+            return None
         if address not in self._asked:
             self._asked.add(address)
             log.info("asking %s for a snapshot", address)
@@ -100,11 +126,20 @@ class _Transfer:
             why = e.details() if isinstance(e, grpc.aio.AioRpcError) else f"no data for {CHUNK_DEADLINE_SECONDS:g} s"
             if self._download is not None and self._download.broke_at is None:
                 self._download.broke_at = time.monotonic()
+            if isinstance(e, grpc.aio.AioRpcError) and e.code() == grpc.StatusCode.DATA_LOSS:
+                self._reject(address, "differs from that of the majority", began)
         except StateError as e:
             why = str(e)
+            if isinstance(e, BadCopy):
+                self._reject(address, "is corrupt", began)
             await self._discard()
         log.warning("cannot fetch a snapshot from %s: %s", address, why)
         return None
+
+    def _reject(self, address: str, why: str, began: float) -> None:
+        count, now = self.rejections[address].count if address in self.rejections else 0, time.monotonic()
+        pause_seconds = max(BACK_OFF_SECONDS[min(count, len(BACK_OFF_SECONDS) - 1)], now - began)
+        self.rejections[address] = _Rejection(why, count + 1, now + pause_seconds)
 
     async def _receive(self, address: str) -> _Download:
         request = pb.FetchStateRequest(cluster_id=self._cluster_id, at_least_index=self._at_least_index)
@@ -128,6 +163,8 @@ class _Transfer:
         return download
 
     async def _begin(self, address: str, first: pb.StateChunk) -> _Download:
+        if address not in self.rejections:
+            self._on_new_source()
         if self._download is not None and first.offset_bytes:
             log.info("resuming the snapshot from %s at byte %d of %d", address, first.offset_bytes, first.size_bytes)
         else:

@@ -11,17 +11,14 @@ import asyncio
 import contextlib
 from collections.abc import Callable
 
-import grpc
 import raftnode
 
 from tinysns.replication.disk_space import reserve_bytes
+from tinysns.replication.peers import Peers
 from tinysns.replication.problems import Problems
 from tinysns.replication.retention_limit import RetentionLimit, Statuses
-from tinysns.rpc.channels import Opener
-from tinysns.rpc.tls import MASTER, opener
 from tinysns.runtime.settings import MasterSettings, Member
 from tinysns.wire.v1 import master_pb2 as pb
-from tinysns.wire.v1 import master_pb2_grpc as services
 
 # The pause between surveys is short while an expiry is due, or posts could use up the room of a disk within a long one.
 SHORT_PAUSE_SECONDS = 1.0
@@ -43,9 +40,7 @@ class Survey:
     ) -> None:
         self._settings, self._node, self._limit = settings, node, limit
         self._problems, self._changed = problems, changed
-        self._peers = [member for member in settings.members if member != settings.me]
-        self._open_channel: Opener = opener(settings.tls, MASTER)
-        self._idle_channels: dict[Member, grpc.aio.Channel] = {}  # to the peers that answered last time
+        self.peers = Peers(settings)
         self._wanted = asyncio.Event()
         self.voters: Statuses = {}
         """The answers of the other voters in the last survey."""
@@ -56,13 +51,6 @@ class Survey:
 
     async def run(self) -> None:
         """Run for ever."""
-        try:
-            await self._repeat()
-        finally:
-            while self._idle_channels:
-                await self._idle_channels.popitem()[1].close()
-
-    async def _repeat(self) -> None:
         near_bytes = reserve_bytes(self._settings) + _NEAR_BYTES
         is_urgent = True
         while True:
@@ -90,7 +78,7 @@ class Survey:
         return self._by_member(await self._ask(set()), set())
 
     def _by_member(self, found: dict[Member, pb.MasterStatus], left_out: set[int]) -> Statuses:
-        names = {member.node: member.name for member in self._peers}
+        names = {member.node: member.name for member in self.peers.listed}
         statuses = {status.node: status for status in found.values()}
         others = {node for nodes in self._node.members() for node in nodes} - {self._settings.node} - left_out
         return {names.get(node, f"member {node}"): statuses.get(node) for node in sorted(others)}
@@ -98,28 +86,16 @@ class Survey:
     def _readers(self) -> set[int]:
         """Return the nodes that have no vote, and are not meant to get one."""
         voters, _ = self._node.members()
-        return {peer.node for peer in self._peers if not peer.votes and peer.node not in voters}
+        return {peer.node for peer in self.peers.listed if not peer.votes and peer.node not in voters}
 
     async def _ask(self, left_out: set[int]) -> dict[Member, pb.MasterStatus]:
         """Return the status of each peer that answers, except these nodes."""
-        peers = [peer for peer in self._peers if peer.node not in left_out]
+        peers = [peer for peer in self.peers.listed if peer.node not in left_out]
         replies = await asyncio.gather(*(self._status(peer) for peer in peers))
         return {peer: reply for peer, reply in zip(peers, replies, strict=True) if reply is not None}
 
     async def _status(self, peer: Member) -> pb.MasterStatus | None:
-        """Ask one peer. Keep its channel if it answers: TLS handshakes would be an eighth of an idle cluster's work."""
-        channel = self._idle_channels.pop(peer, None) or self._open_channel(peer.inner or peer.address)
-        try:
-            stub = services.MasterStub(channel)
-            status: pb.MasterStatus = await stub.GetStatus(pb.StatusRequest(), timeout=_ANSWER_SECONDS)
-        except grpc.aio.AioRpcError:
-            return None
-        else:
-            self._idle_channels.setdefault(peer, channel)
-            return status
-        finally:
-            if self._idle_channels.get(peer) is not channel:
-                await channel.close()
+        return await self.peers.call(peer, lambda stub: stub.GetStatus(pb.StatusRequest(), timeout=_ANSWER_SECONDS))
 
     def _note_space(self, found: dict[Member, pb.MasterStatus]) -> None:
         problems = self._problems
@@ -127,7 +103,7 @@ class Survey:
         silent = problems.short_peers - {peer.name for peer in found}
         short = silent | {peer.name for peer, status in found.items() if status.short_of_space}
         voters, _ = self._node.members()
-        nodes = {peer.name: found[peer].node if peer in found else peer.node for peer in self._peers}
+        nodes = {peer.name: found[peer].node if peer in found else peer.node for peer in self.peers.listed}
         problems.short_peers = {name for name in short if nodes[name] in voters}
         self._changed()
         if problems.is_short and not problems.no_space and self._leads:

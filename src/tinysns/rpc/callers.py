@@ -40,7 +40,7 @@ _TABLE = (
     (ANYBODY, "tinysns.v1.Router", "GetAvailable GetRoute Watch GetMasters"),
     (MASTER, "tinysns.v1.Router", "AddMaster DualPing"),
     (ANYBODY, "tinysns.v1.Master", "GetStatus GetDigest"),
-    (MASTER, "tinysns.v1.Master", "FetchState"),
+    (MASTER, "tinysns.v1.Master", "FetchState GetSlice ReportSlice"),
     (OPERATOR, "tinysns.v1.Master", "TransferLeadership ChangeMember RaiseLevel GetLog"),
     (ANYBODY, "tinysns.v1.Slave", "GetStatus"),
     (HOST, "tinysns.v1.Slave", "GetDiary CallBack"),

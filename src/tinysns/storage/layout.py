@@ -1,8 +1,8 @@
 """Track which folder holds the current state, and replace that state atomically.
 
     <folder>/current          a small file with the name of the current folder
-    <folder>/<index>/sns.db   a database, with sns.db-wal and sns.db-shm beside it while it is open, and the note of
-                              recovery.py
+    <folder>/<index>/sns.db   a database, with sns.db-wal and sns.db-shm beside it while it is open, and the notes of
+                              recovery.py and wrong_data.py
     <folder>/incoming/sns.db  a new state that is not current yet
     <folder>/outgoing-*/      a snapshot that is being made for another member
 
@@ -96,7 +96,7 @@ def own_entries(folder: Path) -> list[Path]:
 
 def database_files(folder: Path) -> list[Path]:
     """Return the files of the database in this folder that exist. The database itself is the last one."""
-    names = (DATABASE + suffix for suffix in ("-wal", "-shm", "-journal", "-copying", ""))
+    names = (DATABASE + suffix for suffix in ("-wal", "-shm", "-journal", "-copying", "-differs", "-differs.new", ""))
     return [folder / name for name in names if os.path.lexists(folder / name)]
 
 

@@ -59,7 +59,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class MasterStatus(_message.Message):
-    __slots__ = ("name", "address", "node", "cluster_id", "incarnation", "pid", "serving", "problem", "role", "leader", "leader_address", "term", "first_index", "last_index", "commit_index", "applied_index", "users", "posts_delivered", "open_streams", "local_reads", "forwarded_writes", "local_writes", "snapshots_installed", "free_bytes", "resident_bytes", "release", "fsync", "started_unix_ns", "free_inodes", "fsyncs", "turns", "wakes", "pending_writes", "fsync_usual_ms", "log_bytes", "voters", "learners", "router_problems", "short_of_space", "retention_posts", "deletes_posts", "reader", "listed", "next_node", "level", "release_level", "aside", "cause", "router_causes", "link_cause", "load_cause")
+    __slots__ = ("name", "address", "node", "cluster_id", "incarnation", "pid", "serving", "problem", "role", "leader", "leader_address", "term", "first_index", "last_index", "commit_index", "applied_index", "users", "posts_delivered", "open_streams", "local_reads", "forwarded_writes", "local_writes", "snapshots_installed", "free_bytes", "resident_bytes", "release", "fsync", "started_unix_ns", "free_inodes", "fsyncs", "turns", "wakes", "pending_writes", "fsync_usual_ms", "log_bytes", "voters", "learners", "router_problems", "short_of_space", "retention_posts", "deletes_posts", "reader", "listed", "next_node", "level", "release_level", "aside", "cause", "router_causes", "link_cause", "load_cause", "data_cause", "compared_seconds_ago")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
@@ -111,6 +111,8 @@ class MasterStatus(_message.Message):
     ROUTER_CAUSES_FIELD_NUMBER: _ClassVar[int]
     LINK_CAUSE_FIELD_NUMBER: _ClassVar[int]
     LOAD_CAUSE_FIELD_NUMBER: _ClassVar[int]
+    DATA_CAUSE_FIELD_NUMBER: _ClassVar[int]
+    COMPARED_SECONDS_AGO_FIELD_NUMBER: _ClassVar[int]
     name: str
     address: str
     node: int
@@ -162,7 +164,9 @@ class MasterStatus(_message.Message):
     router_causes: _containers.RepeatedCompositeFieldContainer[_problem_pb2.Problem]
     link_cause: _problem_pb2.Problem
     load_cause: _problem_pb2.Problem
-    def __init__(self, name: _Optional[str] = ..., address: _Optional[str] = ..., node: _Optional[int] = ..., cluster_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., pid: _Optional[int] = ..., serving: _Optional[bool] = ..., problem: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., first_index: _Optional[int] = ..., last_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., users: _Optional[int] = ..., posts_delivered: _Optional[int] = ..., open_streams: _Optional[int] = ..., local_reads: _Optional[int] = ..., forwarded_writes: _Optional[int] = ..., local_writes: _Optional[int] = ..., snapshots_installed: _Optional[int] = ..., free_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., release: _Optional[str] = ..., fsync: _Optional[bool] = ..., started_unix_ns: _Optional[int] = ..., free_inodes: _Optional[int] = ..., fsyncs: _Optional[int] = ..., turns: _Optional[int] = ..., wakes: _Optional[int] = ..., pending_writes: _Optional[int] = ..., fsync_usual_ms: _Optional[float] = ..., log_bytes: _Optional[int] = ..., voters: _Optional[_Iterable[int]] = ..., learners: _Optional[_Iterable[int]] = ..., router_problems: _Optional[_Iterable[str]] = ..., short_of_space: _Optional[bool] = ..., retention_posts: _Optional[int] = ..., deletes_posts: _Optional[bool] = ..., reader: _Optional[bool] = ..., listed: _Optional[_Iterable[_Union[ListedMember, _Mapping]]] = ..., next_node: _Optional[int] = ..., level: _Optional[int] = ..., release_level: _Optional[int] = ..., aside: _Optional[bool] = ..., cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., router_causes: _Optional[_Iterable[_Union[_problem_pb2.Problem, _Mapping]]] = ..., link_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., load_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ...) -> None: ...
+    data_cause: _problem_pb2.Problem
+    compared_seconds_ago: float
+    def __init__(self, name: _Optional[str] = ..., address: _Optional[str] = ..., node: _Optional[int] = ..., cluster_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., pid: _Optional[int] = ..., serving: _Optional[bool] = ..., problem: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., first_index: _Optional[int] = ..., last_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., users: _Optional[int] = ..., posts_delivered: _Optional[int] = ..., open_streams: _Optional[int] = ..., local_reads: _Optional[int] = ..., forwarded_writes: _Optional[int] = ..., local_writes: _Optional[int] = ..., snapshots_installed: _Optional[int] = ..., free_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., release: _Optional[str] = ..., fsync: _Optional[bool] = ..., started_unix_ns: _Optional[int] = ..., free_inodes: _Optional[int] = ..., fsyncs: _Optional[int] = ..., turns: _Optional[int] = ..., wakes: _Optional[int] = ..., pending_writes: _Optional[int] = ..., fsync_usual_ms: _Optional[float] = ..., log_bytes: _Optional[int] = ..., voters: _Optional[_Iterable[int]] = ..., learners: _Optional[_Iterable[int]] = ..., router_problems: _Optional[_Iterable[str]] = ..., short_of_space: _Optional[bool] = ..., retention_posts: _Optional[int] = ..., deletes_posts: _Optional[bool] = ..., reader: _Optional[bool] = ..., listed: _Optional[_Iterable[_Union[ListedMember, _Mapping]]] = ..., next_node: _Optional[int] = ..., level: _Optional[int] = ..., release_level: _Optional[int] = ..., aside: _Optional[bool] = ..., cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., router_causes: _Optional[_Iterable[_Union[_problem_pb2.Problem, _Mapping]]] = ..., link_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., load_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., data_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., compared_seconds_ago: _Optional[float] = ...) -> None: ...
 
 class ListedMember(_message.Message):
     __slots__ = ("name", "node", "reader")
@@ -185,6 +189,103 @@ class StateDigest(_message.Message):
     applied_index: int
     sha256: str
     def __init__(self, applied_index: _Optional[int] = ..., sha256: _Optional[str] = ...) -> None: ...
+
+class SliceRequest(_message.Message):
+    __slots__ = ("cluster_id", "index", "cursor", "rows")
+    class CursorEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    ROWS_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: str
+    index: int
+    cursor: _containers.ScalarMap[str, str]
+    rows: int
+    def __init__(self, cluster_id: _Optional[str] = ..., index: _Optional[int] = ..., cursor: _Optional[_Mapping[str, str]] = ..., rows: _Optional[int] = ...) -> None: ...
+
+class SliceDigests(_message.Message):
+    __slots__ = ("node", "applied_index", "is_read", "digests", "is_too_slow", "cpu_seconds", "differs")
+    class DigestsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: PartDigest
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[PartDigest, _Mapping]] = ...) -> None: ...
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
+    IS_READ_FIELD_NUMBER: _ClassVar[int]
+    DIGESTS_FIELD_NUMBER: _ClassVar[int]
+    IS_TOO_SLOW_FIELD_NUMBER: _ClassVar[int]
+    CPU_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    DIFFERS_FIELD_NUMBER: _ClassVar[int]
+    node: int
+    applied_index: int
+    is_read: bool
+    digests: _containers.MessageMap[str, PartDigest]
+    is_too_slow: bool
+    cpu_seconds: float
+    differs: bool
+    def __init__(self, node: _Optional[int] = ..., applied_index: _Optional[int] = ..., is_read: _Optional[bool] = ..., digests: _Optional[_Mapping[str, PartDigest]] = ..., is_too_slow: _Optional[bool] = ..., cpu_seconds: _Optional[float] = ..., differs: _Optional[bool] = ...) -> None: ...
+
+class PartDigest(_message.Message):
+    __slots__ = ("sha256", "last_key")
+    SHA256_FIELD_NUMBER: _ClassVar[int]
+    LAST_KEY_FIELD_NUMBER: _ClassVar[int]
+    sha256: bytes
+    last_key: str
+    def __init__(self, sha256: _Optional[bytes] = ..., last_key: _Optional[str] = ...) -> None: ...
+
+class SliceReport(_message.Message):
+    __slots__ = ("cluster_id", "index", "cursor", "next_cursor", "compared", "wrong", "disputed", "sides")
+    class CursorEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    class NextCursorEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    class WrongEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: int
+        value: str
+        def __init__(self, key: _Optional[int] = ..., value: _Optional[str] = ...) -> None: ...
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    NEXT_CURSOR_FIELD_NUMBER: _ClassVar[int]
+    COMPARED_FIELD_NUMBER: _ClassVar[int]
+    WRONG_FIELD_NUMBER: _ClassVar[int]
+    DISPUTED_FIELD_NUMBER: _ClassVar[int]
+    SIDES_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: str
+    index: int
+    cursor: _containers.ScalarMap[str, str]
+    next_cursor: _containers.ScalarMap[str, str]
+    compared: _containers.RepeatedScalarFieldContainer[int]
+    wrong: _containers.ScalarMap[int, str]
+    disputed: str
+    sides: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, cluster_id: _Optional[str] = ..., index: _Optional[int] = ..., cursor: _Optional[_Mapping[str, str]] = ..., next_cursor: _Optional[_Mapping[str, str]] = ..., compared: _Optional[_Iterable[int]] = ..., wrong: _Optional[_Mapping[int, str]] = ..., disputed: _Optional[str] = ..., sides: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class SliceReportReply(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
 
 class TransferLeadershipRequest(_message.Message):
     __slots__ = ()

@@ -69,13 +69,24 @@ class MasterStub:
                 request_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.LogRequest.SerializeToString,
                 response_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.LogPage.FromString,
                 _registered_method=True)
+        self.GetSlice = channel.unary_unary(
+                '/tinysns.v1.Master/GetSlice',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.SliceRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.SliceDigests.FromString,
+                _registered_method=True)
+        self.ReportSlice = channel.unary_unary(
+                '/tinysns.v1.Master/ReportSlice',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.SliceReport.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.SliceReportReply.FromString,
+                _registered_method=True)
 
 
 class MasterServicer:
     """Missing associated documentation comment in .proto file."""
 
     def FetchState(self, request, context):
-        """Sends a snapshot of the state, at at_least_index or later, to a member that is too far behind.
+        """Sends a snapshot of the state, at at_least_index or later, to a member that is too far behind. Fails with DATA_LOSS
+        if this master's data differs from the majority's.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -124,6 +135,19 @@ class MasterServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def GetSlice(self, request, context):
+        """With these two calls, the leader compares the data of all members (domain/comparison.py).
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ReportSlice(self, request, context):
+        """Missing associated documentation comment in .proto file."""
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_MasterServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -161,6 +185,16 @@ def add_MasterServicer_to_server(servicer, server):
                     servicer.GetLog,
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.LogRequest.FromString,
                     response_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.LogPage.SerializeToString,
+            ),
+            'GetSlice': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetSlice,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.SliceRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.SliceDigests.SerializeToString,
+            ),
+            'ReportSlice': grpc.unary_unary_rpc_method_handler(
+                    servicer.ReportSlice,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_master__pb2.SliceReport.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_master__pb2.SliceReportReply.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -352,6 +386,60 @@ class Master:
             '/tinysns.v1.Master/GetLog',
             tinysns_dot_wire_dot_v1_dot_master__pb2.LogRequest.SerializeToString,
             tinysns_dot_wire_dot_v1_dot_master__pb2.LogPage.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetSlice(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Master/GetSlice',
+            tinysns_dot_wire_dot_v1_dot_master__pb2.SliceRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_master__pb2.SliceDigests.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ReportSlice(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Master/ReportSlice',
+            tinysns_dot_wire_dot_v1_dot_master__pb2.SliceReport.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_master__pb2.SliceReportReply.FromString,
             options,
             channel_credentials,
             insecure,

@@ -1,0 +1,101 @@
+"""The rules by which masters compare their data.
+
+Invariant: a master is called wrong only if its rows differ from those of a majority of the voters, read from the same
+key on and right after the same log entry, twice in a row. The state is a function of the log, so no failure, delay or
+lost message can cause that. Those only leave a master out of a comparison.
+
+A *part* is a table or an index (storage/parts.py). A *slice* is the next rows of each part after a cursor, and a *pass*
+is the slices that cover all parts. For each slice, the leader
+
+1. names a log index that no member has applied yet, or the current one if the cluster is idle,
+2. asks each member for the digests of the slice at that index,
+3. judges them, repeats the slice if they differ, and reports the result to the members.
+
+Slices are short, so no read transaction holds up a checkpoint, and memory does not grow with the data. Each report has
+the next cursor, from which a new leader continues. The leader's own data has no more weight than another voter's.
+
+Rejected: a log item that requests digests, because it needs a level and makes an idle cluster write; and a running hash
+of the applied writes, because it misses what happens to rows afterwards.
+"""
+
+from collections import defaultdict
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+Cursor = Mapping[str, str]
+"""For each unfinished part, the key of its last compared row; empty at its start."""
+
+CPU_SHARE = 0.008  # of a core, for each master; the leader's calls come on top
+MIN_SLICE_ROWS, FIRST_SLICE_ROWS, MAX_SLICE_ROWS = 256, 8192, 65536  # of all parts together
+_SLICE_CPU_SECONDS = 0.015  # a shorter slice would spend much of its share on calls
+
+
+class Digest(NamedTuple):
+    """One member's rows of one part in a slice."""
+
+    sha256: bytes  # empty: the rows cannot be read
+    last_key: str  # empty: the part ends here
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """The result of one slice. Members are node ids."""
+
+    next: Cursor
+    wrong: Mapping[int, str] = field(default_factory=dict)
+    """the members that differ from a majority, each with the first such part"""
+    disputed: str = ""
+    """the first part in which members differ and no majority agrees"""
+    sides: tuple[tuple[int, ...], ...] = ()
+    """the groups of members that agree on the disputed part"""
+
+
+def judge(
+    parts: Collection[str],
+    digests: Mapping[int, Mapping[str, Digest]],
+    voters: Collection[int],
+    known_wrong: Collection[int],
+) -> Verdict:
+    """Compare the digests of one slice and log index, by member and part. A member may leave a part out.
+
+    A single voter is no majority by itself: nothing shows that it is right and its only replica is wrong. Members in
+    `known_wrong` cause no dispute, or the absence of one voter would cast doubt on all others.
+    """
+    cursor, wrong, disputes = dict[str, str](), dict[int, str](), list[tuple[str, tuple[tuple[int, ...], ...]]]()
+    for part in parts:
+        found = {node: of_node[part] for node, of_node in sorted(digests.items()) if part in of_node}
+        if not found:
+            continue
+        sides = _sides(found)
+        best = max(sides, key=lambda side: (_count(side, voters), len(side), bool(found[side[0]].sha256)))
+        if found[best[0]].last_key:
+            cursor[part] = found[best[0]].last_key
+        if is_majority(best, voters):
+            wrong = {node: part for node in found if node not in best} | wrong
+        elif sum(_count(side, known_wrong) < len(side) for side in sides) > 1:
+            disputes.append((part, sides))
+    return Verdict(cursor, wrong, *(disputes[0] if disputes else ()))
+
+
+def is_majority(members: Collection[int], voters: Collection[int]) -> bool:
+    """Return whether these members are enough to outvote another one."""
+    return len(members) > 1 and 2 * _count(members, voters) > len(voters)
+
+
+def next_slice_rows(rows: int, cpu_seconds: float) -> int:
+    """Return the size of the next slice, after one with `rows` has cost the slowest member `cpu_seconds`."""
+    factor = _SLICE_CPU_SECONDS / max(cpu_seconds, _SLICE_CPU_SECONDS / 2)
+    return min(max(round(rows * factor), MIN_SLICE_ROWS), MAX_SLICE_ROWS)
+
+
+def _sides(found: Mapping[int, Digest]) -> tuple[tuple[int, ...], ...]:
+    """Group the members by digest. One that cannot read its rows agrees with nobody."""
+    groups = defaultdict[Digest | int, list[int]](list)
+    for node, digest in found.items():
+        groups[digest if digest.sha256 else node].append(node)
+    return tuple(map(tuple, groups.values()))
+
+
+def _count(members: Collection[int], among: Collection[int]) -> int:
+    return sum(member in among for member in members)

@@ -1,0 +1,153 @@
+"""The tables and indexes that masters compare, and the digests of their rows (domain/comparison.py).
+
+A digest depends only on the rows: not on the release, the version of SQLite, the layout of the pages, or columns that
+are not named here. Masters of different releases compare digests, so a part whose definition changes needs a new name.
+A master leaves out the parts that it does not know.
+"""
+
+import hashlib
+import json
+import sqlite3
+import time
+from dataclasses import dataclass
+
+from tinysns.domain import levels
+from tinysns.domain.comparison import MIN_SLICE_ROWS, Cursor, Digest
+from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES
+from tinysns.storage.schema import FOREVER, lacks_post_keys
+from tinysns.storage.views import ReadView
+
+# One statement joins the values of many rows, because a step for each row would wait for the GIL each time. If a joined
+# column exceeds this size, the statement is repeated with fewer rows. It is above the longest text of any log entry.
+_MAX_JOINED_BYTES = 3 * 1024 * 1024
+_MAX_STATEMENT_ROWS = 4096
+_MAX_CPU_SECONDS = 0.25  # a slice that reaches long posts is given up, and the leader asks for fewer rows
+_CODES_OF_WRONG_DATA = (sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_TOOBIG)
+_UNREADABLE = Digest(b"", "")
+
+_NAMES = frozenset(("name", "user", "target", "author"))
+# These are joined as hex, because SQLite before 3.37 ends a joined text at its first NUL.
+_BYTES = frozenset(("text", "token_sha256", "answers", "owner"))
+# Masters delete the rows of expired posts and sessions at different times.
+_KEPT_POST = "+position > (SELECT gone_position FROM meta)"
+_LIVE_SESSION = f"used_index >= (SELECT applied_index FROM meta) - {SESSION_LIFETIME_ENTRIES}"
+
+
+@dataclass(frozen=True, slots=True)
+class Part:
+    """A table, or one of its indexes. `key` has the columns by which it is sorted."""
+
+    table: str
+    key: tuple[str, ...]
+    values: tuple[str, ...] = ()
+    where: str = "1"
+    index: str = ""
+
+    def query(self, *, is_resumed: bool) -> str:
+        """Return the query for the number of rows and each joined column. Its parameters are the key and a limit."""
+        columns, key = (*self.key, *self.values), ", ".join(self.key)
+        # One flipped bit turns a text into a blob with the same bytes, which no look-up finds. Blobs sort last.
+        conditions = [self.where, *(f"+{name} < x''" for name in columns if name in _NAMES)]
+        if is_resumed:
+            conditions.append(f"({key}) > ({', '.join('?' * len(self.key))})")
+        joined = (f"CAST(group_concat({f'hex({name})' if name in _BYTES else name}) AS BLOB)" for name in columns)
+        return f"""
+        SELECT count(*), {", ".join(joined)} FROM (
+          SELECT {", ".join(columns)} FROM {self.table} {self.index and f"INDEXED BY {self.index}"}
+          WHERE {" AND ".join(conditions)} ORDER BY {key} LIMIT ?
+        )"""
+
+
+PARTS = {
+    part.index or part.table: part
+    for part in (
+        Part("meta", ("id",), ("gone_position", "user_count")),  # its other columns may differ, and no read uses them
+        Part("users", ("name",), ("since",)),
+        Part("accounts", ("name",), ("token_sha256",)),
+        Part("follows", ("user", "target", "since"), ("until",)),
+        Part("posts", ("author", "position"), ("time_unix_ns", "text"), _KEPT_POST),
+        Part("deletions", ("number",), ("entry", "author", "position")),
+        Part("sessions", ("session",), ("last", "used_index", "answers", "owner"), _LIVE_SESSION),
+        Part("follows", ("target", "user", "since"), where=f"until = {FOREVER}", index="followers"),
+        Part("follows", ("user", "until", "target", "since"), index="followed"),
+        Part("posts", ("author", "position"), where=_KEPT_POST, index="post_keys"),
+        Part("deletions", ("entry", "number"), index="deleted_by_entry"),
+        Part("deletions", ("author", "entry", "position", "number"), index="deleted_by_author"),
+    )
+}
+"""By name, and in the order in which a difference is reported: a table comes before what follows from it."""
+
+
+class TooSlow(Exception):
+    """The slice would keep its read transaction for too long."""
+
+
+def digests(view: ReadView, cursor: Cursor, rows: int) -> dict[str, Digest]:
+    """Return the digest of the next `rows` rows of each part in `cursor` that this database can be compared by.
+
+    Raise TooSlow, or sqlite3.Error for a failure that says nothing about the data.
+    """
+    database, found = view.database, dict[str, Digest]()
+    database.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, _MAX_JOINED_BYTES)
+    deadline = time.thread_time() + _MAX_CPU_SECONDS
+    left_out = _left_out(database)
+    for name, part in PARTS.items():
+        # An error can end the transaction, and a further statement would then see a later log index.
+        if name in cursor and name not in left_out and database.in_transaction:
+            found[name] = _digest_or_unreadable(database, part, cursor[name], rows, deadline)
+    database.execute("PRAGMA shrink_memory")  # cached pages would hide a change of the file from the next pass
+    return found
+
+
+def _left_out(database: sqlite3.Connection) -> set[str]:
+    """Return the parts in which intact masters can differ."""
+    names = {"post_keys"} if lacks_post_keys(database) else set[str]()  # its disk had no room for the index
+    # Release 0.3.0 stores no deletions. The default of the column shows the release that has created the data.
+    query = "SELECT 1 FROM pragma_table_info('meta') WHERE name = 'level' AND CAST(dflt_value AS INTEGER) < ?"
+    if database.execute(query, (levels.ONE_LIMIT,)).fetchall():
+        names |= {name for name, part in PARTS.items() if part.table == "deletions"}
+    return names
+
+
+def _digest_or_unreadable(database: sqlite3.Connection, part: Part, after: str, rows: int, deadline: float) -> Digest:
+    try:
+        return _digest(database, part, json.loads(after or "[]"), rows, deadline)
+    except (ValueError, TypeError, OverflowError):  # a key has a wrong type, or is not UTF-8
+        return _UNREADABLE
+    except sqlite3.Error as e:
+        if getattr(e, "sqlite_errorcode", 0) & 0xFF not in _CODES_OF_WRONG_DATA:
+            raise
+        return _UNREADABLE
+
+
+def _digest(database: sqlite3.Connection, part: Part, key: list[str | int], rows: int, deadline: float) -> Digest:
+    """Hash each column by itself, so that the number of rows in a statement does not matter."""
+    hashes = [hashlib.sha256() for _ in (*part.key, *part.values)]
+    limit, is_interruptible = _MAX_STATEMENT_ROWS, rows > MIN_SLICE_ROWS
+    while rows:
+        if is_interruptible and time.thread_time() > deadline:
+            raise TooSlow
+        limit = min(limit, rows)
+        try:
+            ((count, *columns),) = database.execute(part.query(is_resumed=bool(key)), (*key, limit))
+        except sqlite3.DataError:  # SQLITE_TOOBIG
+            if limit == 1:
+                raise
+            limit = max(1, limit // 16)
+            continue
+        for sha256, joined in zip(hashes, columns if count else (), strict=False):
+            sha256.update(joined or b"")  # for one empty value, versions of SQLite return either NULL or ""
+            sha256.update(b",")
+        if count < limit:
+            key = []
+            break
+        before, key = key, [_last_value(name, joined) for name, joined in zip(part.key, columns, strict=False)]
+        if key <= before:  # the pass would never end
+            return _UNREADABLE
+        rows -= count
+    return Digest(hashlib.sha256(b"".join(one.digest() for one in hashes)).digest(), json.dumps(key) if key else "")
+
+
+def _last_value(column: str, joined: bytes | None) -> str | int:
+    value = (joined or b"").rpartition(b",")[2]
+    return value.decode() if column in _NAMES else int(value)

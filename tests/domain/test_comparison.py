@@ -1,0 +1,68 @@
+"""Who is called wrong, given the digests of one slice. In each case, a letter is one member's digest."""
+
+import pytest
+
+from tinysns.domain import comparison
+from tinysns.domain.comparison import Digest, Verdict, judge, next_slice_rows
+
+
+def verdict(of_voters, of_replicas="", known_wrong=()):
+    """A dash is a member that has not responded, and "!" one that cannot read its rows."""
+    letters = dict(enumerate(of_voters + of_replicas, start=1))
+    digests = {
+        node: {"posts": Digest(b"", "") if letter == "!" else Digest(letter.encode(), letter)}
+        for node, letter in letters.items()
+        if letter != "-"
+    }
+    return judge(["posts"], digests, range(1, len(of_voters) + 1), known_wrong)
+
+
+@pytest.mark.parametrize(
+    ("of_voters", "of_replicas", "wrong"),
+    [
+        ("aaaa", "a", []),
+        ("aaa-", "", []),
+        ("baaa", "", [1]),
+        ("aa!", "", [3]),
+        ("aaa-", "b", [5]),
+        ("aab", "bbb", [3, 4, 5, 6]),  # replicas can have copied a wrong snapshot
+        ("a", "ab", [3]),
+        ("abaca", "", [2, 4]),
+    ],
+)
+def test_a_member_is_wrong_if_it_differs_from_a_majority_of_the_voters(of_voters, of_replicas, wrong):
+    assert verdict(of_voters, of_replicas) == Verdict({"posts": "a"}, dict.fromkeys(wrong, "posts"))
+
+
+@pytest.mark.parametrize(
+    ("of_voters", "of_replicas", "sides"),
+    [
+        ("aabb", "a", ((1, 2, 5), (3, 4))),
+        ("aab-", "", ((1, 2), (3,))),
+        ("ab", "", ((1,), (2,))),
+        ("a", "b", ((1,), (2,))),
+        ("a", "bb", ((1,), (2, 3))),
+        ("!!a", "", ((1,), (2,), (3,))),
+    ],
+)
+def test_without_a_majority_nobody_is_wrong_and_the_pass_goes_on(of_voters, of_replicas, sides):
+    assert verdict(of_voters, of_replicas) == Verdict({"posts": "a"}, {}, "posts", sides)
+
+
+def test_a_member_that_is_known_to_be_wrong_starts_no_dispute():
+    assert verdict("aab-", known_wrong=[3]) == Verdict({"posts": "a"})
+    assert verdict("aabb", known_wrong=[3]).disputed == "posts"
+
+
+def test_a_part_that_members_leave_out_is_compared_among_the_others():
+    same, other = Digest(b"a", ""), Digest(b"b", "")
+    digests = {1: {"index": same, "posts": same}, 2: {"posts": same}, 3: {"posts": other}}
+    assert judge(["index", "unknown", "posts"], digests, [1, 2, 3], ()) == Verdict({}, {3: "posts"})
+
+
+@pytest.mark.parametrize("row_seconds", [2e-7, 2e-6, 1e-3])
+def test_slices_settle_at_a_short_time_or_at_a_limit(row_seconds):
+    rows = comparison.FIRST_SLICE_ROWS
+    for _ in range(10):
+        rows = next_slice_rows(rows, rows * row_seconds)
+    assert 0.01 < rows * row_seconds < 0.02 or rows == comparison.MIN_SLICE_ROWS

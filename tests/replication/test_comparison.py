@@ -1,0 +1,220 @@
+"""Members compare their data while they write and fail. `running` fails any test on an unexpected alarm."""
+
+import asyncio
+import random
+import re
+from collections import Counter
+
+import pytest
+
+from tests.replication.cluster import comparing_often, running
+from tests.replication.faults import FAULTS
+from tests.replication.soak import Session, World, break_things
+from tests.storage.edits import EDITS, edit
+from tests.waiting import until
+from tinysns.domain.problems import Code
+from tinysns.domain.writes import Deletion, Follow, Login, Outcome, Post, Register
+from tinysns.replication import applier
+from tinysns.replication.interface import NotServing
+from tinysns.storage.integrity import expected_tables
+
+SEEDS = [*enumerate(EDITS)]
+
+
+@pytest.fixture(autouse=True)
+def _quickly(monkeypatch):
+    monkeypatch.setattr(applier, "CHECKPOINT_SECONDS", 0.05)
+    with comparing_often():
+        yield
+
+
+async def fill(cluster):
+    """Write the rows that EDITS changes."""
+    member = await cluster.settled()
+    writes = Login("ann"), Login("bob"), Register("cora", b"t" * 32), Follow("bob", "ann")
+    for number, write in enumerate((*writes, Post("ann", ("deleted", "pay 100"))), start=1):
+        answer = await member.write(1, number, write)
+    assert (await member.write(2, 1, Deletion("ann", answer.position))).outcome is Outcome.DONE
+    await cluster.equal()
+
+
+async def corrupt(member, *statements):
+    await asyncio.to_thread(edit, member.state.database(), *statements)
+
+
+async def whole_pass(cluster):
+    """Return once each member has been compared in a pass that began after this call."""
+    loop = asyncio.get_running_loop()
+    for _ in range(2):
+        began = loop.time()
+
+        def has_ended(member, began=began):
+            age = member.replica.data.compared_seconds_ago
+            return age is not None and age < loop.time() - began - 0.001
+
+        await until(lambda has_ended=has_ended: all(map(has_ended, cluster.alive)), "a pass of all members", 120)
+
+
+def causes(cluster):
+    return {m.node: m.replica.data.difference.fields["table"] for m in cluster.alive if m.replica.data.difference}
+
+
+def rejecting(cluster):
+    return [m.node for m in cluster.alive if m.replica.cause and m.replica.cause.code == Code.DATA_DIFFERS]
+
+
+async def under_faults(cluster, seed, midway):
+    """Write during faults, call `midway` between two of them, and compare while the writes go on."""
+    await fill(cluster)
+    world = World(cluster, seed + 1)
+    work = [asyncio.ensure_future(paced(Session(world, number))) for number in range(1, 3)]
+    try:
+        await break_things(world, 0.5, FAULTS, work)
+        await midway()
+        await break_things(world, 0.5, FAULTS, work)
+        await whole_pass(cluster)
+        assert not any(task.done() for task in work)
+    finally:
+        world.over.set()
+        await asyncio.gather(*work)
+
+
+async def paced(session):
+    """Write in bursts with pauses, so that members are asked for indexes that come too early, or never."""
+    await session.deliver()
+    while not session.world.over.is_set():
+        session.writes.append(session._write())
+        await session.deliver()
+        await asyncio.sleep(session.chance.choice((0, 0, 0, 0, 0.005, 0.05)))
+
+
+def test_each_table_has_an_edit():
+    assert EDITS.keys() == expected_tables().keys()
+
+
+@pytest.mark.parametrize(("seed", "table"), SEEDS)
+async def test_exactly_the_member_with_one_wrong_row_is_found_among_other_faults(tmp_path, seed, table):
+    async with running(tmp_path, 3 + seed % 2, with_network=True) as cluster:
+        victim = cluster.members[random.Random(seed).choice(cluster.nodes)]
+        await under_faults(cluster, seed, lambda: corrupt(victim, EDITS[table]))
+        assert causes(cluster) == {victim.node: table}
+        # While another voter is down, the victim stands alone against too few others.
+        blame = rf"the data of h{victim.node} differs|\(h{victim.node} against|against h{victim.node}\)"
+        assert [alarm for alarm in cluster.alarms.found if not re.search(blame, alarm)] == []
+        cluster.alarms.found.clear()
+
+
+@pytest.mark.parametrize("seed", dict(SEEDS))
+async def test_the_same_faults_raise_no_alarm_with_retention_and_snapshots(tmp_path, seed):
+    short_log = {"compact_every_entries": 30, "keep_entries": 10}
+    async with running(tmp_path, 3 + seed % 2, with_network=True, retention_posts=40, **short_log) as cluster:
+        await under_faults(cluster, seed, lambda: asyncio.sleep(0))
+        assert not cluster.alarms.found
+
+
+async def test_a_wrong_leader_hands_over_and_only_votes_also_after_a_restart_until_its_data_is_right(tmp_path):
+    async with running(tmp_path, 3) as cluster:
+        await fill(cluster)
+        wrong = await cluster.lead(1)
+        await corrupt(wrong, EDITS["posts"])
+        await until(lambda: rejecting(cluster) == [1] and cluster.leader not in (None, wrong))
+        await wrong.kill()
+        await wrong.start()
+        assert causes(cluster) == {1: "posts"}
+        await until(lambda: all(1 in member.replica.slow_members for member in cluster.alive), "it is aside")
+        with pytest.raises(NotServing, match="differs"):
+            await wrong.write(3, 1, Login("dan"))
+
+        killed = await cluster.settled()
+        await killed.kill()
+        (other,) = (member for member in cluster.alive if member is not wrong)
+        assert (await other.write(3, 1, Login("dan"))).outcome is Outcome.DONE
+        await killed.start()
+        assert not any("no majority" in alarm for alarm in cluster.alarms.found)
+
+        await corrupt(wrong, "UPDATE posts SET text = 'pay 100'")
+        await until(lambda: not causes(cluster))
+        await wrong.kill()
+        await wrong.start()
+        assert not causes(cluster)
+        cluster.alarms.found.clear()
+
+
+async def test_a_snapshot_ends_the_mark_with_the_wrong_data(tmp_path):
+    async with running(tmp_path, 3, compact_every_entries=5, keep_entries=1) as cluster:
+        await fill(cluster)
+        leader, wrong = await cluster.lead(1), cluster.members[3]
+        await corrupt(wrong, EDITS["users"])
+        await until(lambda: [*wrong.folder.glob("state/*/sns.db-differs")])
+        await wrong.kill()
+        for number in range(1, 40):
+            await leader.write(3, number, Login("ann"))
+        await until(lambda: all(m.native.status().first > wrong.state.applied_index + 2 for m in cluster.alive))
+        await wrong.start()
+        await until(lambda: wrong.replica.snapshots_installed)
+        assert (causes(cluster), [*wrong.folder.glob("state/*/sns.db-differs")]) == ({}, [])
+        cluster.alarms.found.clear()
+
+
+async def test_without_a_majority_all_serve_and_report_the_sides_until_one_is_there(tmp_path):
+    async with running(tmp_path, 4) as cluster:
+        await fill(cluster)
+        await cluster.members[4].kill()
+        await corrupt(cluster.members[3], EDITS["posts"])
+        await until(lambda: all(member.replica.data.dispute for member in cluster.alive))
+        assert Counter(member.replica.data.dispute.sentence for member in cluster.alive) == {
+            "the masters differ in the table posts (h1, h2 against h3), and no majority of the voters agrees": 3
+        }
+        assert causes(cluster) == {}
+        await cluster.members[4].start()
+        await until(lambda: rejecting(cluster) == [3] and not any(m.replica.data.dispute for m in cluster.alive))
+        cluster.alarms.found.clear()
+
+
+async def test_most_voters_never_reject_clients_together(tmp_path):
+    async with running(tmp_path, 3) as cluster:
+        await fill(cluster)
+        await corrupt(cluster.members[1], EDITS["posts"])
+        await until(lambda: rejecting(cluster) == [1])
+        await corrupt(cluster.members[2], EDITS["users"])
+        await until(lambda: causes(cluster) == {1: "posts", 2: "users"} and not rejecting(cluster))
+        await corrupt(cluster.members[2], "UPDATE users SET since = since - 1 WHERE name = 'ann'")
+        await until(lambda: causes(cluster) == {1: "posts"} and rejecting(cluster) == [1])
+        cluster.alarms.found.clear()
+
+
+async def test_one_wrong_digest_raises_no_alarm(tmp_path, monkeypatch):
+    async with running(tmp_path, 3) as cluster:
+        await fill(cluster)
+        data = cluster.members[2].replica.data
+        digests = data.digests
+
+        async def wrong_once(request):
+            reply = await digests(request)
+            if "posts" in reply.digests:
+                reply.digests["posts"].sha256, data.digests = b"a bit has flipped in memory", digests
+            return reply
+
+        monkeypatch.setattr(data, "digests", wrong_once)
+        await until(lambda: data.digests == digests)
+        await whole_pass(cluster)
+        assert not cluster.alarms.found
+
+
+async def test_a_new_leader_continues_the_pass(tmp_path, monkeypatch):
+    async with running(tmp_path, 3) as cluster:
+        await fill(cluster)
+        leader, data = await cluster.lead(1), cluster.members[3].replica.data
+        await leader.write(3, 1, Post("bob", tuple(map(str, range(4000)))))
+        await whole_pass(cluster)
+        take_report = data.take_report
+
+        async def hand_over_in_each_slice(report):
+            await take_report(report)
+            if cluster.leader:
+                await cluster.leader.replica.transfer_leadership(60)
+
+        monkeypatch.setattr(data, "take_report", hand_over_in_each_slice)
+        await corrupt(cluster.members[2], "DELETE FROM posts WHERE text = '3999'")
+        await until(lambda: causes(cluster) == {2: "posts"})
+        cluster.alarms.found.clear()
