@@ -1,9 +1,11 @@
 """Checks that each term has one leader, and that masters have equal states at equal log indexes."""
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
+from chaos.records.journal import JournalEntry
 from chaos.records.record import Leader, StateDigest
+from tinysns.domain.events import DataDiffers
 
 
 def two_leaders(leaders: Sequence[Leader]) -> list[str]:
@@ -27,6 +29,17 @@ def different_states(digests: Sequence[StateDigest]) -> list[str]:
         f"at log entry {index} the masters hold different states: {' / '.join(', '.join(h) for h in found.values())}"
         for index, found in states.items()
         if len(found) > 1
+    ]
+
+
+def alarms(journal: Iterable[JournalEntry]) -> list[str]:
+    """Return a sentence for each table about which a master's own comparison has raised an alarm, however briefly."""
+    hosts = defaultdict[str, set[str]](set)
+    for entry in journal:
+        if isinstance(entry.event, DataDiffers):
+            hosts[entry.event.table].add(entry.host)
+    return [
+        f"{', '.join(sorted(names))} reported different data in the table {table}" for table, names in hosts.items()
     ]
 
 

@@ -14,7 +14,7 @@ Their other lost posts fail the run.
 from dataclasses import dataclass
 from enum import StrEnum
 
-from chaos.checks.agreement import different_states, two_leaders
+from chaos.checks.agreement import alarms, different_states, two_leaders
 from chaos.checks.course_posts import CoursePosts, check_course
 from chaos.checks.coverage import by_window, coverage_gaps
 from chaos.checks.delivery import Delivered
@@ -49,7 +49,7 @@ class Verdict:
     follows: tuple[Finding, ...]
     stale_pages: tuple[str, ...]  # a sentence for each
     two_leaders: tuple[str, ...]  # a sentence for each term that has them
-    different_states: tuple[str, ...]  # a sentence for each log entry at which masters differ
+    different_states: tuple[str, ...]  # a sentence for each log entry at which masters differ, and for each alarm
     faults: tuple[CheckedFault, ...]
     between_faults: tuple[Waits, ...]
     stopped_followers: tuple[str, ...]  # a sentence for each of their first wrong posts
@@ -63,7 +63,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     course = check_course(record, seen, delivered.unstored)
     follows = check_follows(seen.mixers) + timelines.of_mixers
     stale = stale_pages(seen.writers)
-    leaders, states = tuple(two_leaders(record.leaders)), tuple(different_states(record.digests))
+    leaders, states = tuple(two_leaders(record.leaders)), (*different_states(record.digests), *alarms(record.journal))
     posts = by_window(record, (write.answered_ns for write in seen.acknowledged))
     faults, between = measure(plan, record, seen, posts)
     stopped = tuple(map(str, timelines.of_stopped_followers[:3]))

@@ -19,9 +19,11 @@ from chaos.records.history import (
     Write,
     text_of,
 )
+from chaos.records.journal import JournalEntry
 from chaos.records.plan import Plan
 from chaos.records.record import Leader, RunRecord, StateDigest, WindowRecord
 from tests.chaos.factories import MS, PLAN, RECEIVERS, RECORD, RUN, SEEN, WRITERS, S, spoil_writer, with_deliveries
+from tinysns.domain import events
 
 DOOR = "10.0.0.1:3010"
 TYPED = tuple(text_of(RUN, "c", n) for n in range(1, 6))
@@ -151,6 +153,13 @@ def test_different_states_at_one_index_fail() -> None:
     digests = (StateDigest("h1", 9, "abc"), StateDigest("h2", 9, "abd"))
     verdict = check_run(PLAN, changed(digests=digests, masters=("h1", "h2"), reread=("h1", "h2")), SEEN)
     assert verdict.reasons == ("at log entry 9 the masters hold different states: h1 / h2",)
+
+
+def test_an_alarm_of_the_masters_fails_although_their_states_are_equal_at_the_end() -> None:
+    line = str(events.DataDiffers(table="posts", host="h2"))
+    journal = [JournalEntry(1, "h1", "serving"), JournalEntry(2, "h2", *events.read(line))]
+    verdict = check_run(PLAN, changed(journal=journal), SEEN)
+    assert (verdict.word, verdict.reasons) == (Word.FAIL, ("h2 reported different data in the table posts",))
 
 
 def test_states_at_different_indexes_are_not_compared() -> None:
