@@ -62,7 +62,7 @@ def _size_option(
     type=click.IntRange(1),
     default=150,
     show_default=True,
-    help="Abort a scenario if one row takes longer. Rows of `large` get six times as long.",
+    help="Abort a scenario if one row takes longer. Rows of `comparison` and `large` get six times as long.",
 )
 @output_option("build/bench", "Keep crowd.json, the graphs and the clusters' data in this directory.", file_okay=False)
 def command(

@@ -49,6 +49,11 @@ ROWS = {
     "written": ("Bytes written to SQLite per 100-byte post, with 64 writers", "{value}"),
     "memory": ("Memory of a master with {state_users} users", "{value} MiB; without users: {empty MiB} MiB"),
     "start": ("Startup of a master with {state_users} users", "{s} s; without users: {empty s} s"),
+    "comparison": (
+        "Comparing the masters' data with {users} users, of 10 posts and 20 follows each",
+        "{value} s; the busiest idle master uses {CPU %} % of a core in all, and {MiB} MiB more",
+    ),
+    "detection": ("Until a master with one wrong row rejects clients, at worst", "{value} s"),
     "large_memory": ("Memory of a master with {large_users} users", "{value} MiB"),
     "large_calls": ("CPU per request, compared with {users} users", "at most {value} times as much"),
     "large_kill": ("Delivery to {crowd} plain clients, leader killed", "{value} s"),

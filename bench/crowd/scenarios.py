@@ -13,7 +13,7 @@ from pathlib import Path
 from bench import accounting
 from bench.checkout import Checkout
 from bench.clients import CheapCrowd, CourseCrowd, Crowd, LibraryCrowd, SharedCrowd
-from bench.crowd import audience, costs, footprint, large_users
+from bench.crowd import audience, comparison, costs, footprint, large_users
 from bench.crowd.audience import Audience
 from bench.crowd.cluster import CrowdCluster
 from bench.crowd.sizes import Sizes
@@ -193,6 +193,12 @@ def _state(setup: Setup) -> Iterator[Measure]:
         yield single("start", seconds / empty_seconds, "x", {"s": seconds, "empty s": empty_seconds})
 
 
+def _comparison(setup: Setup) -> Iterator[Measure]:
+    with setup.running(setup.sizes.users) as cluster:
+        yield comparison.first_pass("comparison", cluster)
+        yield comparison.detection("detection", cluster)
+
+
 def _large(setup: Setup) -> Iterator[Measure]:
     sizes = setup.sizes
     with setup.running(sizes.users, hosts=3) as cluster:
@@ -243,6 +249,7 @@ SCENARIOS = {
     "shared": Scenario(_shared, ("shared",)),
     "footprint": Scenario(_footprint, ("catch_up", "written")),
     "state": Scenario(_state, ("memory", "start"), lambda sizes: (sizes.state_users,)),
+    "comparison": Scenario(_comparison, ("comparison", "detection"), timeout_factor=6),
     "large": Scenario(
         _large,
         ("large_calls", "large_memory", "large_kill", "large_backup", "large_rebuild"),
