@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from ..plugin_utils.members.variables import deletion_problem, host_to_ask, plan_members, removed_hosts
+from ..plugin_utils.members.variables import deletion_problem, host_to_ask, plan_members, removed_hosts, source_problem
 
 
 class FilterModule:
@@ -12,5 +12,6 @@ class FilterModule:
             "host_to_ask": host_to_ask,
             "plan_members": plan_members,
             "removed_hosts": removed_hosts,
+            "source_problem": source_problem,
             "witness": host_to_ask,  # release 0.3.0 offers this name
         }

@@ -33,6 +33,7 @@ PLUGINS = Path(__file__).with_name("stand_in_plugins")
 RELEASE = {"id": "0123456789ab", "built": False}
 PORTS = {"address": 3011, "peers": 3013}
 DELETION = " data /srv/data/tinysns"  # in the command that deletes the data
+SOURCE_CHECK = "check_source.py"  # in the command that checks the database of a member that stays
 WRONG_PASSWORD = "a wrong password"  # in place of a command that sudo has refused
 # Before 2.19, a template returns text if its result has such values. So no variable may hold those of a whole host.
 OF_OTHER_ROLES = {"bought": datetime.date(2020, 1, 1), "needs_facts": "{{ ansible_facts.fqdn }}"}
@@ -69,6 +70,7 @@ class StandIns:
     rebooted: tuple[str, ...] = ()  # the machines that reset the first connection
     wrong_password: tuple[str, ...] = ()  # the machines whose sudo refuses the password
     loses_leader: bool = False  # after the first removal of a member
+    source_problems: dict[str, str] = field(default_factory=dict)  # why a machine can supply no valid snapshot
     users: int = 0  # in the data that a restore finds
     is_outdated: bool = False  # all processes need a restart
     settings: dict[str, object] = field(default_factory=dict)  # variables of the inventory
@@ -150,6 +152,7 @@ class StandIns:
             "lost_at": self.lost_at,
             "wrong_password": self.wrong_password,
             "loses_leader": self.loses_leader,
+            "source_problems": self.source_problems,
         }
 
     def _facts(self, node: int, nodes: dict[str, int]) -> dict[str, Any]:

@@ -81,6 +81,15 @@ def test_the_plan_names_the_foreign_data_that_a_replacement_discards() -> None:
 
 
 @pytest.mark.parametrize(
+    ("facts", "sources"),
+    [(disk(2), "ca"), (disk(0, cluster=""), "ca"), (disk(2, cluster="c2"), ""), (disk(0, **NO_DATA), "")],
+)
+def test_only_data_that_may_be_of_this_cluster_needs_another_valid_copy(facts: Facts, sources: str) -> None:
+    found = plan({"b": facts}, answer(), replace_host="b", replace_discard="yes")
+    assert [source["host"] for source in found["sources"]] == [*sources]
+
+
+@pytest.mark.parametrize(
     ("planned", "now", "result", "words"),
     [
         (disk(4), disk(4), answer(), ""),

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.ansible.stand_ins import DELETION, StandIns
+from tests.ansible.stand_ins import DELETION, SOURCE_CHECK, StandIns
 from tests.storage.logs import empty_backup
 
 pytestmark = pytest.mark.ansible
@@ -74,11 +74,23 @@ def test_data_stays_unless_the_leader_confirms_the_removal(tmp_path: Path) -> No
     assert "h2 keeps its data" in run.outcome.errors
 
 
+@pytest.mark.usefixtures("each_ansible")
+def test_a_member_stays_unless_another_one_has_valid_data(tmp_path: Path) -> None:
+    hosts = StandIns(tmp_path, voters=4, masters="1234", source_problems={"m1": "it is corrupt"})
+    hosts.lost_at, hosts.broken = {"m2": SOURCE_CHECK}, {"m4": SOURCE_CHECK}
+    run = hosts.run("playbooks/replace.yml", "-e", "replace_host=h3 replace_discard=yes")
+    assert (run.machines("--dismiss"), run.machines(DELETION), run.outcome.status) == (set(), set(), 2)
+    for words in ("Nothing was changed", "h1: it is corrupt", "m2 is lost", "h4: it cannot be checked (it is broken)"):
+        assert words in run.outcome.errors
+
+
 @oldest_only_in_long_tier
 @pytest.mark.usefixtures("each_ansible")
 def test_no_change_of_members_follows_one_that_has_failed(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=7, masters="123", machines={"h4": 4}, broken={"m1": "--dismiss 5"})
+    hosts.source_problems = {"m2": "it is corrupt"}
     run = hosts.run("deploy.yml", "-e", "remove_hosts=h4,h5,h6,h7")
+    assert run.machines(SOURCE_CHECK) == {"m2", "m3"}  # the first valid source is enough
     assert [node for node in "467" if run.machines(f"--dismiss {node}")] == ["4"]
     assert (run.machines(DELETION), run.outcome.status) == (set(), 2)
 

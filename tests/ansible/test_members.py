@@ -20,6 +20,7 @@ from plugins.plugin_utils.members.model import (
     Member,
     Plan,
     Refused,
+    Source,
     Step,
     Wish,
 )
@@ -95,6 +96,9 @@ class Cluster:
     def _actions(self, wanted: Wish) -> Iterator[None]:
         plan, taking_part = self.plan(wanted), self.seen(wanted)
         assert not plan.founding
+        copies = [one.host for one in plan.emptied + plan.leaving if self.hosts.get(one.host, Host()).state]
+        assert bool(plan.sources) == bool(copies)
+        assert {source.host for source in plan.sources} <= set(wanted.hosts) - {*copies, *plan.joining}
         yield from (self._step(step, wanted) for step in plan.before)
         for name in (deletion.host for deletion in plan.emptied):
             assert self.hosts[name].node not in self.voters | self.learners
@@ -330,6 +334,15 @@ def test_without_the_leader_no_member_changes_and_no_data_is_created_twice(
     with pytest.raises(Refused) as refusal:
         keep(wanted, hosts, OBSTACLE)
     assert remedy in str(refusal.value)
+
+
+def test_readers_are_checked_as_sources_before_the_leader_and_only_a_replacement_needs_room() -> None:
+    cluster = Cluster.of("abc", "def").stop("d").switch_off("f")
+    for wanted, needs_room in (
+        (wish("abc", "def", replace="c", discard=True), True),
+        (wish("ab", "def", remove="c"), False),
+    ):
+        assert cluster.plan(wanted).sources == tuple(Source(name, name != "d", needs_room) for name in "ebad")
 
 
 # -- from Ansible's variables ------------------------------------------------------------------------------------------

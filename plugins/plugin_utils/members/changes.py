@@ -23,7 +23,7 @@ The planner works in this order, and can refuse at each point:
 2. Find the hosts that join, and give each host of the wish its node id.
 3. Compare these nodes with those of the leader. Each difference is a step.
 4. Order the steps, and check that a quorum serves throughout. __init__.py says when each step runs.
-5. Choose the data to delete (disks.py).
+5. Choose the data to delete (disks.py), and the members of which one must first prove that it has a valid copy.
 """
 
 from collections.abc import Mapping
@@ -42,6 +42,7 @@ from .model import (
     Member,
     Plan,
     Refused,
+    Source,
     Step,
     Wish,
     listed,
@@ -101,6 +102,8 @@ class _Planner:
         leaving, spared = self._deletions(former, kept)
         replaced = [name for name in joining if name in wish.replace]
         emptied = tuple(disks.replacement(name, self._hosts[name], group.cluster, kept) for name in replaced)
+        losing = [self._hosts[one.host] for one in emptied] + [former[one.host] for one in leaving]
+        loses_copy = any(disks.may_have_copy(host, group.cluster) for host in losing)
         return Plan(
             wanted,
             voters_during_restarts,
@@ -114,6 +117,7 @@ class _Planner:
             joining=joining,
             leaving=leaving,
             spared=spared,
+            sources=self._sources(kept, needs_room=bool(emptied)) if loses_copy else (),
         )
 
     # -- 1. the names --------------------------------------------------------------------------------------------------
@@ -311,3 +315,10 @@ class _Planner:
             elif former[name].state or former[name].members:
                 spared[name] = "it has no data of this cluster"
         return tuple(deletions), spared
+
+    def _sources(self, kept: Mapping[int, str], *, needs_room: bool) -> tuple[Source, ...]:
+        """Return the members that stay and take part. A check slows its host, so readers come before the leader."""
+        group = self._group
+        nodes = [node for node, name in kept.items() if node in group.nodes and name in self._hosts]
+        nodes.sort(key=lambda node: (node not in group.serving, node == group.leader, node in group.voters))
+        return tuple(Source(kept[node], node in group.serving, needs_room) for node in nodes)

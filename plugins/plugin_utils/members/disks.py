@@ -56,6 +56,11 @@ def removal(name: str, host: Host, cluster: str, staying: Mapping[int, str], *, 
     return Deletion(name, host.cluster, host.node) if is_of_cluster else None
 
 
+def may_have_copy(host: Host, cluster: str) -> bool:
+    """Whether this host has data of the cluster, or data whose cluster.json is too corrupt to tell."""
+    return host.state == "founded" and host.cluster in (cluster, "")
+
+
 def confirm(planned: Deletion, host: Host, group: Consensus, cluster: str, old_nodes: Collection[int]) -> None:
     """Check a deletion just before it happens. Raise Refused. `old_nodes`: the ids that the host's name had."""
     if (host.cluster, host.node) != (planned.cluster, planned.node):

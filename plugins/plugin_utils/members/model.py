@@ -91,6 +91,15 @@ class Deletion:
 
 
 @dataclass(frozen=True)
+class Source:
+    """A member that stays, and whose data may make a deletion safe. roles/members/files/check_source.py checks it."""
+
+    host: str
+    serves: bool
+    needs_room: bool  # for a snapshot, because a replaced host will ask for one
+
+
+@dataclass(frozen=True)
 class Plan:
     """The members after the deploy, and the steps that lead there."""
 
@@ -107,6 +116,7 @@ class Plan:
     joining: tuple[str, ...] = ()  # hosts that get the data of a new member
     leaving: tuple[Deletion, ...] = ()  # former members, which lose the service and its data after `between`
     spared: Mapping[str, str] = field(default_factory=dict)  # the other hosts in remove_hosts, each with the reason
+    sources: tuple[Source, ...] = ()  # one must be valid before the first step; empty if no data is at stake
 
     def sentences(self) -> list[str]:
         """Describe the plan for the operator."""

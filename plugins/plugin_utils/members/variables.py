@@ -1,7 +1,7 @@
 """Translates between Ansible's variables and a plan."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import Any
 
@@ -62,6 +62,29 @@ def deletion_problem(facts: Mapping[str, Any], name: str, plan: Mapping[str, Any
     except Refused as e:
         return f"{name} keeps its data, because {e}. Check the cluster with `sns status`, and repeat this command."
     return ""
+
+
+def source_problem(results: Sequence[Mapping[str, Any]]) -> str:
+    """Return why no data may be deleted, or "". `results`: of check_source.py, for the sources of a plan in order."""
+    reasons = []
+    for result in results:
+        lines = [line for line in result.get("stdout", "").splitlines() if line.startswith('{"problem": ')]
+        reason = json.loads(lines[-1])["problem"] if lines else f"it cannot be checked ({_last_words(result)})"
+        if not reason:
+            return ""
+        reasons.append(f"{result['item']['host']}: {reason}.")
+    return (
+        "Nothing was changed, because no member that stays can supply a valid snapshot, so this command could delete"
+        f" the best copy of the data. {' '.join(reasons)} Fix one of these hosts, and repeat this command. If their"
+        " data is corrupt and `sudo dmesg` shows no read errors, back up or salvage the best copy, and restore it: see"
+        " 'Corrupt backups' in docs/operations.md."
+    )
+
+
+def _last_words(result: Mapping[str, Any]) -> str:
+    """Return the last line of a failed script. With a terminal, its errors are in stdout."""
+    texts = (str(result.get(key, "")).strip() for key in ("stdout", "stderr", "msg"))
+    return next(filter(None, texts), "no output").splitlines()[-1]
 
 
 def host_from(facts: Mapping[str, Any]) -> Host:

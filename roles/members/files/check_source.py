@@ -1,0 +1,74 @@
+"""Checks whether the master of this host can supply a valid snapshot, and changes nothing.
+
+    check_source.py MASTER_TOML [--serves] [--needs-room]
+
+Prints one line of JSON, `{"problem": REASON}`, with an empty reason if it can. tasks/require_source.yml runs it with
+the user, the Python and the code of the installed master, which can be of any release. As root, SQLite could create
+files beside the database that the master cannot open.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import sqlite3
+import sys
+from collections import deque
+from contextlib import closing
+from pathlib import Path
+
+import tomllib
+
+
+def problem_of(master_toml: Path, *, serves: bool, needs_room: bool) -> str:
+    """Return the first obstacle, or "". The check that reads all data comes last."""
+    settings = tomllib.loads(master_toml.read_text())
+    state = Path(settings["data"], "state")
+    database = state / (state / "current").read_text().strip() / "sns.db"
+    if database.with_name("sns.db-differs").exists():
+        return "its data differs from that of the other masters"
+    if not serves:
+        return "its master does not serve"
+    needed_bytes = database.stat().st_size + (settings["reserve_mb"] << 20)
+    missing_bytes = needed_bytes - shutil.disk_usage(state).free  # as in MasterService.FetchState
+    if needs_room and missing_bytes > 0:
+        return f"it has no room for a snapshot, so free {(missing_bytes >> 20) + 1} MiB on the disk of {state.parent}"
+    with closing(sqlite3.connect(f"{database.as_uri()}?mode=ro", uri=True, isolation_level=None)) as connection:
+        return corruption_of(connection, database)
+
+
+def corruption_of(database: sqlite3.Connection, path: Path) -> str:
+    try:
+        from tinysns.storage.integrity import check_integrity
+    except ImportError:  # before release 0.8.0
+        return corruption_by_sqlite(database)
+    from tinysns.storage.schema import StateError
+
+    try:
+        check_integrity(database, path)
+    except StateError as error:
+        return error.problem
+    return ""
+
+
+def corruption_by_sqlite(database: sqlite3.Connection) -> str:
+    """Check the b-trees and the encoding of texts, which needs no knowledge of the schema."""
+    try:
+        (verdict,) = database.execute("PRAGMA integrity_check(1)").fetchone()
+        for (table,) in database.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall():
+            deque(database.execute(f'SELECT * FROM "{table}"'), maxlen=0)
+    except sqlite3.DatabaseError as error:
+        verdict = str(error).partition(" with text ")[0]  # the rest would quote a post
+    return "" if verdict == "ok" else f"its database is damaged or its disk cannot read it ({verdict})"
+
+
+def main(master_toml: str, *options: str) -> None:
+    try:
+        problem = problem_of(Path(master_toml), serves="--serves" in options, needs_room="--needs-room" in options)
+    except (OSError, ValueError, sqlite3.Error) as error:
+        problem = f"its database cannot be checked ({error})"
+    print(json.dumps({"problem": problem}))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
