@@ -12,4 +12,5 @@
         tasks_from: steps.yml
       vars:
         members_steps: "{{ members_plan.after | selectattr('host', 'in', ansible_play_hosts) }}"  # a reader may fail
-        members_host: "{{ members_plan.steps_host }}"
+        # Only the host of a new voter can tell how much of its snapshot has arrived.
+        members_host: "{{ item.host if item.option == 'admit' else members_plan.steps_host }}"

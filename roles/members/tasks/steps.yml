@@ -1,11 +1,9 @@
 # Runs `members_steps` on `members_host`. The leader checks each step, and accepts one that is done already.
 # The steps have --admit and --dismiss for --promote and --remove, because the host may run the previous release.
 - name: Change the members, one at a time
-  # A new voter copies all data before it gets its vote.
-  ansible.builtin.command: >-
-    /usr/local/bin/sns members --{{ item.option }} {{ item.node }}
-    --seconds {{ 3600 if item.option == 'admit' else 120 }}
-  changed_when: true
+  tinysns.cluster.change_member:
+    step: "{{ item }}"
+    data: "{{ hostvars[item.host].cluster_seen.data_target if members_host == item.host else '' }}"
   loop: "{{ members_steps }}"
   loop_control:
     extended: true
