@@ -126,7 +126,7 @@ def test_slices_cover_each_row_once_whatever_the_size_of_a_statement(database, r
 
     slices = one_pass()
     assert len(slices) == 5 // rows + 1
-    monkeypatch.setattr(parts, "_MAX_STATEMENT_ROWS", 1)
+    monkeypatch.setattr(parts, "_GENTLE_ROWS", 1)
     assert one_pass() == slices
     edit(database, "UPDATE posts SET text = 'ho' WHERE author = 'bob'")
     assert sum(before != after for before, after in zip(slices, one_pass(), strict=True)) == 1

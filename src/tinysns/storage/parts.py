@@ -7,6 +7,7 @@ A master leaves out the parts that it does not know.
 
 import hashlib
 import json
+import math
 import sqlite3
 import time
 from dataclasses import dataclass
@@ -21,6 +22,9 @@ from tinysns.storage.views import ReadView
 # column exceeds this size, the statement is repeated with fewer rows. It is above the longest text of any log entry.
 _MAX_JOINED_BYTES = 3 * 1024 * 1024
 _MAX_STATEMENT_ROWS = 4096
+# At first, statements are short and have pauses between them, so that a write never waits long for a processor. A slice
+# that takes longer than _GENTLE_SECONDS hurries, because its transaction keeps the write-ahead log from being reset.
+_GENTLE_ROWS, _GENTLE_PAUSE_SECONDS, _GENTLE_SECONDS = 512, 0.001, 0.15
 _MAX_CPU_SECONDS = 0.25  # a slice that reaches long posts is given up, and the leader asks for fewer rows
 _CODES_OF_WRONG_DATA = (sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_TOOBIG)
 _UNREADABLE = Digest(b"", "")
@@ -82,6 +86,26 @@ class TooSlow(Exception):
     """The slice would keep its read transaction for too long."""
 
 
+class _Pace:
+    """The pace of one slice, in the thread that reads it."""
+
+    def __init__(self, *, may_give_up: bool) -> None:
+        self._gentle_until = time.monotonic() + _GENTLE_SECONDS
+        self._max_thread_time = time.thread_time() + (_MAX_CPU_SECONDS if may_give_up else math.inf)
+        self._paused_at = time.monotonic()
+
+    def next_rows(self) -> int:
+        """Wait for the next statement, and return its rows. Raise TooSlow."""
+        if time.thread_time() > self._max_thread_time:
+            raise TooSlow
+        if (now := time.monotonic()) > self._gentle_until:
+            return _MAX_STATEMENT_ROWS
+        if now - self._paused_at > _GENTLE_PAUSE_SECONDS / 5:  # a small database needs no pause for each part
+            time.sleep(_GENTLE_PAUSE_SECONDS)
+            self._paused_at = time.monotonic()
+        return _GENTLE_ROWS
+
+
 def digests(view: ReadView, cursor: Cursor, rows: int) -> dict[str, Digest]:
     """Return the digest of the next `rows` rows of each part in `cursor` that this database can be compared by.
 
@@ -89,12 +113,13 @@ def digests(view: ReadView, cursor: Cursor, rows: int) -> dict[str, Digest]:
     """
     database, found = view.database, dict[str, Digest]()
     database.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, _MAX_JOINED_BYTES)
-    deadline = time.thread_time() + _MAX_CPU_SECONDS
+    database.execute("PRAGMA cache_size = -256")  # KiB; a scan reads each page once
+    pace = _Pace(may_give_up=rows > MIN_SLICE_ROWS)
     left_out = _left_out(database)
     for name, part in PARTS.items():
         # An error can end the transaction, and a further statement would then see a later log index.
         if name in cursor and name not in left_out and database.in_transaction:
-            found[name] = _digest_or_unreadable(database, part, cursor[name], rows, deadline)
+            found[name] = _digest_or_unreadable(database, part, cursor[name], rows, pace)
     database.execute("PRAGMA shrink_memory")  # cached pages would hide a change of the file from the next pass
     return found
 
@@ -109,9 +134,9 @@ def _left_out(database: sqlite3.Connection) -> set[str]:
     return names
 
 
-def _digest_or_unreadable(database: sqlite3.Connection, part: Part, after: str, rows: int, deadline: float) -> Digest:
+def _digest_or_unreadable(database: sqlite3.Connection, part: Part, after: str, rows: int, pace: _Pace) -> Digest:
     try:
-        return _digest(database, part, json.loads(after or "[]"), rows, deadline)
+        return _digest(database, part, json.loads(after or "[]"), rows, pace)
     except (ValueError, TypeError, OverflowError):  # a key has a wrong type, or is not UTF-8
         return _UNREADABLE
     except sqlite3.Error as e:
@@ -120,20 +145,18 @@ def _digest_or_unreadable(database: sqlite3.Connection, part: Part, after: str, 
         return _UNREADABLE
 
 
-def _digest(database: sqlite3.Connection, part: Part, key: list[str | int], rows: int, deadline: float) -> Digest:
+def _digest(database: sqlite3.Connection, part: Part, key: list[str | int], rows: int, pace: _Pace) -> Digest:
     """Hash each column by itself, so that the number of rows in a statement does not matter."""
     hashes = [hashlib.sha256() for _ in (*part.key, *part.values)]
-    limit, is_interruptible = _MAX_STATEMENT_ROWS, rows > MIN_SLICE_ROWS
+    queries, fitting_rows = (part.query(is_resumed=False), part.query(is_resumed=True)), rows
     while rows:
-        if is_interruptible and time.thread_time() > deadline:
-            raise TooSlow
-        limit = min(limit, rows)
+        limit = min(pace.next_rows(), fitting_rows, rows)
         try:
-            ((count, *columns),) = database.execute(part.query(is_resumed=bool(key)), (*key, limit))
+            ((count, *columns),) = database.execute(queries[bool(key)], (*key, limit))
         except sqlite3.DataError:  # SQLITE_TOOBIG
             if limit == 1:
                 raise
-            limit = max(1, limit // 16)
+            fitting_rows = max(1, limit // 16)
             continue
         for sha256, joined in zip(hashes, columns if count else (), strict=False):
             sha256.update(joined or b"")  # for one empty value, versions of SQLite return either NULL or ""
