@@ -19,6 +19,7 @@ import yaml
 from tests.ansible.playbook import BIN, REPOSITORY, Outcome, play
 from tests.ansible.test_playbooks import only_room, with_another_sns
 from tinysns.domain import levels
+from tinysns.domain.events import DataDiffers
 from tinysns.domain.positions import index_after_restore
 from tinysns.storage import backup_file, backups, wrong_data
 from tinysns.storage.damage import Unreadable
@@ -152,12 +153,14 @@ def test_a_backup_names_hosts_with_corrupt_data_and_uses_another_one(tmp_path: P
 
 def test_a_backup_passes_over_a_host_with_wrong_data_and_warns_of_a_dispute(tmp_path: Path) -> None:
     host = Host(tmp_path, "abc", data_cause={"code": "data_disputed", "sentence": "a and b differ"})
-    wrong_data.mark(host.data / "state/0/sns.db", "posts")
+    wrong_data.write_mark(host.data / "state/0/sns.db", DataDiffers(table="posts", host="c"))
     with pytest.raises(StateError) as raised:
         backups.make(host.data / "state", tmp_path / "wrong.db", 0, 0)
     (tmp_path / "0.corrupt").write_text(f"Error: {raised.value}")
     prose = host.run("backup.yml").succeeded().prose
-    assert re.search("b has made the backup, because .* on c: .* differs .* in posts. .* -e replace_host=c ", prose)
+    assert re.search(
+        "b has made the backup, because .* on c: .* differs .* in the table posts. .* -e replace_host=c ", prose
+    )
     assert "the backup from b may be wrong, because a and b differ" in prose
 
 

@@ -12,6 +12,8 @@ import pytest
 
 from tests.ansible.playbook import REPOSITORY
 from tests.storage.logs import CLUSTER, Log
+from tinysns.domain.events import DataDiffers
+from tinysns.storage import wrong_data
 from tinysns.storage.state import StateMachine
 
 main = runpy.run_path(str(REPOSITORY / "roles/members/files/check_source.py"))["main"]
@@ -56,7 +58,9 @@ def test_a_corrupt_text_is_found_with_every_release_and_is_not_quoted(
 def test_a_master_that_does_not_serve_or_whose_data_differs_is_no_source(check: Check, database: Path) -> None:
     assert "does not serve" in check()
     database.with_name("sns.db-differs").write_text("{}")
-    assert check() == check("--serves") == "its data differs from that of the other masters"
+    assert "its data differs" in check() == check("--serves") == check("--serves", "--only-voter")
+    wrong_data.write_mark(database, DataDiffers(table="posts", sides=({1: "h1"}, {2: "h2"})))
+    assert ("its data differs" in check("--serves"), check("--serves", "--only-voter")) == (True, "")
 
 
 def test_a_full_disk_prevents_a_replacement_but_no_removal(check: Check) -> None:

@@ -24,6 +24,8 @@ def verdict(of_voters, of_replicas="", known_wrong=()):
         ("aaa-", "", []),
         ("baaa", "", [1]),
         ("aa!", "", [3]),
+        ("!!a", "", [1, 2]),  # no majority is needed to tell that these are corrupt
+        ("a", "!", [2]),
         ("aaa-", "b", [5]),
         ("aab", "bbb", [3, 4, 5, 6]),  # replicas can have copied a wrong snapshot
         ("a", "ab", [3]),
@@ -42,15 +44,18 @@ def test_a_member_is_wrong_if_it_differs_from_a_majority_of_the_voters(of_voters
         ("ab", "", ((1,), (2,))),
         ("a", "b", ((1,), (2,))),
         ("a", "bb", ((1,), (2, 3))),
-        ("!!a", "", ((1,), (2,), (3,))),
     ],
 )
 def test_without_a_majority_nobody_is_wrong_and_the_pass_goes_on(of_voters, of_replicas, sides):
-    assert verdict(of_voters, of_replicas) == Verdict({"posts": "a"}, {}, "posts", sides)
+    assert verdict(of_voters, of_replicas) == Verdict({"posts": "a"}, {}, "posts", sides, is_undecided=True)
+
+
+def test_rows_that_nobody_can_read_end_their_part_in_a_dispute():
+    assert verdict("!!!") == Verdict({}, {}, "posts", ((1,), (2,), (3,)), is_undecided=True)
 
 
 def test_a_member_that_is_known_to_be_wrong_starts_no_dispute():
-    assert verdict("aab-", known_wrong=[3]) == Verdict({"posts": "a"})
+    assert verdict("aab-", known_wrong=[3]) == Verdict({"posts": "a"}, is_undecided=True)
     assert verdict("aabb", known_wrong=[3]).disputed == "posts"
 
 

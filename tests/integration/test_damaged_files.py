@@ -163,7 +163,7 @@ async def test_an_edited_database_is_named_everywhere_and_is_no_source(
     while not (reason := await reasons.get()):
         assert not fetching.done()
     fetching.cancel()
-    assert reason == f"the data of {host} differs from that of the majority"
+    assert reason == f"the data of {host} differs from that of other masters"
     log = service.folder / f"{host}.log"
     assert re.search(f"ERROR .* in the table posts; .* -e replace_host={host} ", log.read_text())
     log.write_text("")

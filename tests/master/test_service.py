@@ -31,7 +31,7 @@ class Standing:
     applied_index: int = 7
     free_bytes: int = 1 << 40
     disk_is_stalled: bool = False
-    data: SimpleNamespace = field(default_factory=lambda: SimpleNamespace(difference=None))
+    data: SimpleNamespace = field(default_factory=lambda: SimpleNamespace(cause=None))
     since: float = field(default_factory=time.monotonic)
     led_seconds: list[float] = field(default_factory=list)
 
@@ -86,7 +86,7 @@ async def test_a_transfer_ends_when_the_data_turns_out_to_be_wrong(
     replica, context = Standing(), Context(takes=1)
     sending = asyncio.ensure_future(service(tmp_path, state, replica).FetchState(REQUEST, context))
     await context.stands_still.wait()
-    replica.data.difference = SimpleNamespace(sentence="its data differs")
+    replica.data.cause = SimpleNamespace(sentence="its data differs")
     context.goes_on.set()
     with pytest.raises(CallFailed, match="its data differs"):
         await sending

@@ -49,7 +49,7 @@ class _Service(master_pb2_grpc.MasterServicer):
             short_of_space=member.replica.is_short,
             retention_posts=member.settings.retention_posts,
             deletes_posts=True,
-            data_cause=encode_problem(member.replica.data.difference),
+            data_cause=encode_problem(member.replica.data.cause),
         )
 
     async def GetSlice(self, request, context):
@@ -77,7 +77,7 @@ def comparing_often() -> Iterator[None]:
     with (
         mock.patch.multiple(comparer, PASS_PAUSE_SECONDS=0.02, NEW_LEADER_SECONDS=0.02),
         mock.patch.multiple(comparison, CPU_SHARE=0.1, MIN_SLICE_ROWS=120, FIRST_SLICE_ROWS=120, MAX_SLICE_ROWS=600),
-        mock.patch.multiple(own_data, INDEX_WAIT_SECONDS=0.3, SURVEY_SECONDS=0.05),
+        mock.patch.multiple(own_data, INDEX_WAIT_SECONDS=0.3, REVIEW_SECONDS=0.05),
     ):
         yield
 

@@ -1,6 +1,7 @@
 """Members compare their data while they write and fail. `running` fails any test on an unexpected alarm."""
 
 import asyncio
+import itertools
 import random
 import re
 from collections import Counter
@@ -12,11 +13,15 @@ from tests.replication.faults import FAULTS
 from tests.replication.soak import Session, World, break_things
 from tests.storage.edits import EDITS, edit
 from tests.waiting import until
+from tinysns.domain import comparison
+from tinysns.domain.membership import Part
 from tinysns.domain.problems import Code
 from tinysns.domain.writes import Deletion, Follow, Login, Outcome, Post, Register
-from tinysns.replication import applier
+from tinysns.master.member_changes import Members
+from tinysns.replication import applier, comparer
 from tinysns.replication.interface import NotServing
 from tinysns.storage.integrity import expected_tables
+from tinysns.wire.v1 import master_pb2 as pb
 
 SEEDS = [*enumerate(EDITS)]
 
@@ -42,10 +47,10 @@ async def corrupt(member, *statements):
     await asyncio.to_thread(edit, member.state.database(), *statements)
 
 
-async def whole_pass(cluster):
-    """Return once each member has been compared in a pass that began after this call."""
+async def whole_pass(cluster, passes=2):
+    """Return once each member has completed so many passes. The second one has begun after this call."""
     loop = asyncio.get_running_loop()
-    for _ in range(2):
+    for _ in range(passes):
         began = loop.time()
 
         def has_ended(member, began=began):
@@ -56,7 +61,12 @@ async def whole_pass(cluster):
 
 
 def causes(cluster):
-    return {m.node: m.replica.data.difference.fields["table"] for m in cluster.alive if m.replica.data.difference}
+    return {m.node: m.replica.data.cause.fields["table"] for m in cluster.alive if m.replica.data.is_wrong}
+
+
+def disputes(cluster):
+    found = (member.replica.data.cause for member in cluster.alive)
+    return Counter(cause.sentence for cause in found if cause and cause.code == Code.DATA_DISPUTED)
 
 
 def rejecting(cluster):
@@ -129,6 +139,8 @@ async def test_a_wrong_leader_hands_over_and_only_votes_also_after_a_restart_unt
         await killed.kill()
         (other,) = (member for member in cluster.alive if member is not wrong)
         assert (await other.write(3, 1, Login("dan"))).outcome is Outcome.DONE
+        await whole_pass(cluster)
+        assert causes(cluster) == {1: "posts"}, "no majority has confirmed its data"
         await killed.start()
         assert not any("no majority" in alarm for alarm in cluster.alarms.found)
 
@@ -161,13 +173,25 @@ async def test_without_a_majority_all_serve_and_report_the_sides_until_one_is_th
         await fill(cluster)
         await cluster.members[4].kill()
         await corrupt(cluster.members[3], EDITS["posts"])
-        await until(lambda: all(member.replica.data.dispute for member in cluster.alive))
-        assert Counter(member.replica.data.dispute.sentence for member in cluster.alive) == {
-            "the masters differ in the table posts (h1, h2 against h3), and no majority of the voters agrees": 3
-        }
-        assert causes(cluster) == {}
+        sentence = "the masters differ in the table posts (h1, h2 against h3), and no majority of the voters agrees"
+        await until(lambda: disputes(cluster) == {sentence: 3})
+        await until(lambda: len([*tmp_path.glob("*/state/*/sns.db-differs")]) == 3)
+        await cluster.members[3].kill()
+        await cluster.members[3].start()
+        assert (disputes(cluster), causes(cluster)) == ({sentence: 3}, {})
         await cluster.members[4].start()
-        await until(lambda: rejecting(cluster) == [3] and not any(m.replica.data.dispute for m in cluster.alive))
+        await until(lambda: rejecting(cluster) == [3] and not disputes(cluster))
+        cluster.alarms.found.clear()
+
+
+async def test_a_dispute_ends_when_one_side_has_left_the_cluster(tmp_path):
+    async with running(tmp_path, 2) as cluster:
+        await fill(cluster)
+        leader = await cluster.lead(1)
+        await corrupt(cluster.members[2], EDITS["posts"])
+        await until(lambda: leader.replica.data.cause)
+        await Members(leader.native, leader.replica).change(2, Part.NONE)
+        await until(lambda: not leader.replica.data.cause)
         cluster.alarms.found.clear()
 
 
@@ -218,3 +242,65 @@ async def test_a_new_leader_continues_the_pass(tmp_path, monkeypatch):
         await corrupt(cluster.members[2], "DELETE FROM posts WHERE text = '3999'")
         await until(lambda: causes(cluster) == {2: "posts"})
         cluster.alarms.found.clear()
+
+
+async def test_a_member_acts_only_on_slices_that_it_has_read_and_is_right_only_after_all_of_them(tmp_path, monkeypatch):
+    monkeypatch.setattr(comparer, "NEW_LEADER_SECONDS", 1e6)
+    async with running(tmp_path, 1) as cluster:
+        member = await cluster.settled()
+        await member.write(1, 1, Login("ann"))
+        data, index = member.replica.data, member.state.applied_index
+        assert (await data.digests(pb.SliceRequest(index=index, cursor={"users": ""}, rows=1))).is_read
+
+        async def report(first, last, **fields):
+            cursors = {"cursor": {"users": first}, "next_cursor": (last and {"users": last}) or {}}
+            await data.take_report(pb.SliceReport(**{"index": index, "compared": [1], **cursors, **fields}))
+            return data.is_wrong
+
+        assert not await report("", "", wrong={1: "users"}, index=index - 1)
+        assert await report("", "", wrong={1: "users"})
+        assert [await report("", "a"), await report("b", "")] == [True, True]
+        assert [await report("", "a", compared=[]), await report("a", "")] == [True, True]
+        assert [await report("", "a", is_undecided=True), await report("a", "")] == [True, True]
+        assert [await report("", "a"), await report("a", "")] == [True, False]
+        cluster.alarms.found.clear()
+
+
+async def test_passes_end_although_requests_arrive_late_and_an_author_outruns_them(tmp_path, monkeypatch):
+    async def late(request):
+        await asyncio.sleep(0.02)
+        return await digests(request)
+
+    async def post():
+        for number in itertools.count(1):
+            await leader.write(3, number, Post("bob", ("",) * 200))
+
+    async with running(tmp_path, 3) as cluster:
+        await fill(cluster)
+        leader, data = await cluster.lead(1), cluster.members[3].replica.data
+        digests = data.digests
+        monkeypatch.setattr(data, "digests", late)
+        monkeypatch.setattr(comparison, "MAX_SLICE_ROWS", 120)
+        posting = asyncio.ensure_future(post())
+        try:
+            await whole_pass(cluster, passes=1)
+        finally:
+            posting.cancel()
+
+
+async def test_a_costly_slice_is_retried_with_fewer_rows_and_followed_by_a_long_pause(tmp_path, monkeypatch):
+    async def costly(request):
+        rows.append(request.rows)
+        reply = await digests(request)
+        if len(rows) == 1:
+            return pb.SliceDigests(node=1, applied_index=reply.applied_index, is_too_slow=True, cpu_seconds=1000)
+        return reply
+
+    async with running(tmp_path, 2) as cluster:
+        await fill(cluster)
+        data, rows = (await cluster.lead(1)).replica.data, []
+        await until(lambda: cluster.leader.replica._comparer._rows == comparison.MAX_SLICE_ROWS)
+        digests = data.digests
+        monkeypatch.setattr(data, "digests", costly)
+        await until(lambda: len(rows) > 1 and data.compared_seconds_ago > 1, "a pause", 30)
+        assert rows[1] < rows[0]

@@ -6,16 +6,18 @@ from contextlib import closing
 
 import pytest
 
+from tests.storage import releases
 from tests.storage.edits import edit, replace_in_page
-from tests.storage.logs import CLUSTER, entry, lose_first_page, state_at
+from tests.storage.logs import CLUSTER, entry, lose_first_page
 from tinysns.domain import levels
 from tinysns.domain.comparison import MIN_SLICE_ROWS, Digest
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES, Command, Deletion, Follow, Login, Post, Register, Unfollow
 from tinysns.storage import parts
 from tinysns.storage.integrity import expected_tables
+from tinysns.storage.layout import database_in_force
 from tinysns.storage.parts import PARTS
-from tinysns.storage.schema import connect, connect_empty
+from tinysns.storage.schema import complete_schema, connect, connect_empty, write_level
 from tinysns.storage.state import StateMachine
 from tinysns.storage.views import ReadView
 
@@ -60,10 +62,12 @@ def test_each_table_and_index_is_a_part():
 def test_the_digests_are_those_that_released_masters_compute(database):
     """If this fails, a rolling upgrade raises a false alarm. Give the changed part a new name instead."""
     found = repr([*read(database).items(), *read(database, rows=1).items()])
-    assert hashlib.sha256(found.encode()).hexdigest()[:16] == "1633602f553717d6"
+    assert hashlib.sha256(found.encode()).hexdigest()[:16] == "248b4a10682fa969"
 
 
-@pytest.mark.parametrize(("table", "column"), [*COLUMNS, ("meta", "gone_position"), ("meta", "user_count")])
+@pytest.mark.parametrize(
+    ("table", "column"), [*COLUMNS, ("meta", "gone_position"), ("meta", "user_count"), ("meta", "applied_index")]
+)
 def test_a_change_of_any_column_is_blamed_on_its_table(database, table, column):
     kind = expected_tables()[table][column][0]
     value = f"{column} + 1" if kind == "INTEGER" else f"CAST({column} || 'x' AS {kind})"
@@ -84,6 +88,18 @@ def test_a_change_of_any_column_is_blamed_on_its_table(database, table, column):
 )
 def test_a_flipped_bit_is_found_in_the_table_or_index_that_has_it(database, tree, old, new):
     assert changed_by(lambda: replace_in_page(database, tree, old, new), database) == [tree]
+
+
+@pytest.mark.parametrize(
+    ("table", "statement"),
+    [
+        ("posts", "UPDATE posts SET text = CAST(text AS BLOB) WHERE author = 'bob'"),
+        ("accounts", "UPDATE accounts SET token_sha256 = CAST(token_sha256 AS TEXT)"),
+        ("follows", "INSERT INTO follows VALUES ('bob', CAST('eve' AS BLOB), 1, 2)"),
+    ],
+)
+def test_a_value_of_another_type_is_found(database, table, statement):
+    assert changed_by(lambda: edit(database, statement), database)[0] == table
 
 
 def test_a_part_that_cannot_be_read_has_no_digest_that_could_agree(database):
@@ -109,10 +125,15 @@ def test_what_intact_masters_can_differ_in_changes_no_digest(database, statement
     assert changed_by(lambda: edit(database, statement), database) == []
 
 
-@pytest.mark.parametrize("level", [levels.OLDEST, levels.REMOVALS, levels.ONE_LIMIT])
-def test_deletions_are_left_out_in_data_that_release_0_3_0_may_have_written(level):
-    with state_at(level) as machine:
-        assert ("deletions" in read(machine.database())) == (level == levels.ONE_LIMIT)
+@pytest.mark.parametrize("release", ["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.8.0"])
+def test_deletions_are_left_out_in_data_that_release_0_4_0_or_an_earlier_one_may_have_written(release, tmp_path):
+    releases.unpack(release, tmp_path)
+    path = database_in_force(next(tmp_path.rglob("current")).parent)
+    with closing(connect(path, read_only=False)) as connection:
+        complete_schema(connection)
+        write_level(connection, levels.NEWEST)
+    found = read(path)
+    assert ("deletions" in found, all(digest.sha256 for digest in found.values())) == (release >= "0.5.0", True)
 
 
 @pytest.mark.parametrize("rows", [1, 2, 3])

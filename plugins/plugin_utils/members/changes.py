@@ -321,4 +321,4 @@ class _Planner:
         group = self._group
         nodes = [node for node, name in kept.items() if node in group.nodes and name in self._hosts]
         nodes.sort(key=lambda node: (node not in group.serving, node == group.leader, node in group.voters))
-        return tuple(Source(kept[node], node in group.serving, needs_room) for node in nodes)
+        return tuple(Source(kept[node], node in group.serving, needs_room, group.voters == {node}) for node in nodes)

@@ -97,6 +97,7 @@ class Source:
     host: str
     serves: bool
     needs_room: bool  # for a snapshot, because a replaced host will ask for one
+    is_only_voter: bool = False
 
 
 @dataclass(frozen=True)

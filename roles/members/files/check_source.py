@@ -1,6 +1,6 @@
 """Checks whether the master of this host can supply a valid snapshot, and changes nothing.
 
-    check_source.py MASTER_TOML [--serves] [--needs-room]
+    check_source.py MASTER_TOML [--serves] [--needs-room] [--only-voter]
 
 Prints one line of JSON, `{"problem": REASON}`, with an empty reason if it can. tasks/require_source.yml runs it with
 the user, the Python and the code of the installed master, which can be of any release. As root, SQLite could create
@@ -20,13 +20,15 @@ from pathlib import Path
 import tomllib
 
 
-def problem_of(master_toml: Path, *, serves: bool, needs_room: bool) -> str:
+def problem_of(master_toml: Path, *, serves: bool, needs_room: bool, is_only_voter: bool) -> str:
     """Return the first obstacle, or "". The check that reads all data comes last."""
     settings = tomllib.loads(master_toml.read_text())
     state = Path(settings["data"], "state")
     database = state / (state / "current").read_text().strip() / "sns.db"
-    if database.with_name("sns.db-differs").exists():
-        return "its data differs from that of the other masters"
+    mark = database.with_name("sns.db-differs")  # storage/wrong_data.py
+    # Nothing can settle a dispute between the only voter and a replica, except the choice of which one to delete.
+    if mark.exists() and not (is_only_voter and json.loads(mark.read_text()).get("sides")):
+        return "its data differs from that of other masters, and no majority confirms it"
     if not serves:
         return "its master does not serve"
     needed_bytes = database.stat().st_size + (settings["reserve_mb"] << 20)
@@ -64,7 +66,12 @@ def corruption_by_sqlite(database: sqlite3.Connection) -> str:
 
 def main(master_toml: str, *options: str) -> None:
     try:
-        problem = problem_of(Path(master_toml), serves="--serves" in options, needs_room="--needs-room" in options)
+        problem = problem_of(
+            Path(master_toml),
+            serves="--serves" in options,
+            needs_room="--needs-room" in options,
+            is_only_voter="--only-voter" in options,
+        )
     except (OSError, ValueError, sqlite3.Error) as error:
         problem = f"its database cannot be checked ({error})"
     print(json.dumps({"problem": problem}))

@@ -16,7 +16,8 @@
       config=$(dirname "$(unit 'ExecStart=.* \(.*\)')")
       runuser -u "$(unit 'User=\(.*\)')" -- env PYTHONPATH="$(unit 'Environment=PYTHONPATH=\([^ ]*\).*')" \
         "$(unit 'ExecStart=\([^ ]*\).*')" -B -c {{ lookup('ansible.builtin.file', 'check_source.py') | quote }} \
-        "$config/master.toml" {{ '--serves' if item.serves else '' }} {{ '--needs-room' if item.needs_room else '' }}
+        "$config/master.toml" {{ '--serves' if item.serves else '' }} {{ '--needs-room' if item.needs_room else '' }} \
+        {{ '--only-voter' if item.is_only_voter else '' }}
   loop: "{{ members_plan.sources }}"
   loop_control:
     index_var: members_turn

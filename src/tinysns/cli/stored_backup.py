@@ -24,8 +24,8 @@ def salvage(source: Path, file: Path) -> dict[str, object]:
     """Write a backup with the readable rows of `source`, and return its summary. Raise click.ClickException."""
     try:
         found, losses = backups.salvage(source, file)
-        if part := wrong_data.marked_part(source):
-            click.echo(f"sns: the rows of {part} differ from those of the other masters; prefer another host", err=True)
+        if (alarm := wrong_data.read_mark(source)) and alarm.host:
+            click.echo(f"sns: {alarm.problem.sentence}; prefer another host", err=True)
     except (StateError, OSError) as e:
         raise click.ClickException(str(e)) from None
     except sqlite3.Error as e:  # errors of reading only make the result incomplete

@@ -1,8 +1,9 @@
 """The rules by which masters compare their data.
 
-Invariant: a master is called wrong only if its rows differ from those of a majority of the voters, read from the same
-key on and right after the same log entry, twice in a row. The state is a function of the log, so no failure, delay or
-lost message can cause that. Those only leave a master out of a comparison.
+Invariant: a master is called wrong only if, twice in a row, it cannot read rows that another one can, or its rows
+differ from those of a majority of the voters, read from the same key on and right after the same log entry. The state
+is a function of the log, so no crash, delay or lost message can cause that: those only leave a master out. Nor can they
+make a master right again, which takes a whole pass in which it differs from nobody but a minority.
 
 A *part* is a table or an index (storage/parts.py). A *slice* is the next rows of each part after a cursor, and a *pass*
 is the slices that cover all parts. For each slice, the leader
@@ -26,7 +27,7 @@ from typing import NamedTuple
 Cursor = Mapping[str, str]
 """For each unfinished part, the key of its last compared row; empty at its start."""
 
-CPU_SHARE = 0.008  # of a core, for each master; the leader's calls come on top
+CPU_SHARE = 0.018  # of a core, for each master
 MIN_SLICE_ROWS, FIRST_SLICE_ROWS, MAX_SLICE_ROWS = 256, 8192, 65536  # of all parts together
 _SLICE_CPU_SECONDS = 0.015  # a shorter slice would spend much of its share on calls
 
@@ -49,6 +50,8 @@ class Verdict:
     """the first part in which members differ and no majority agrees"""
     sides: tuple[tuple[int, ...], ...] = ()
     """the groups of members that agree on the disputed part"""
+    is_undecided: bool = False
+    """whether members differ in a part and no majority agrees, even if that is no dispute"""
 
 
 def judge(
@@ -63,19 +66,25 @@ def judge(
     `known_wrong` cause no dispute, or the absence of one voter would cast doubt on all others.
     """
     cursor, wrong, disputes = dict[str, str](), dict[int, str](), list[tuple[str, tuple[tuple[int, ...], ...]]]()
+    is_undecided = False
     for part in parts:
         found = {node: of_node[part] for node, of_node in sorted(digests.items()) if part in of_node}
         if not found:
             continue
+        if readable := {node: digest for node, digest in found.items() if digest.sha256}:
+            wrong, found = dict.fromkeys(found.keys() - readable.keys(), part) | wrong, readable
         sides = _sides(found)
-        best = max(sides, key=lambda side: (_count(side, voters), len(side), bool(found[side[0]].sha256)))
+        best = max(sides, key=lambda side: (_count(side, voters), len(side)))
         if found[best[0]].last_key:
             cursor[part] = found[best[0]].last_key
         if is_majority(best, voters):
             wrong = {node: part for node in found if node not in best} | wrong
-        elif sum(_count(side, known_wrong) < len(side) for side in sides) > 1:
-            disputes.append((part, sides))
-    return Verdict(cursor, wrong, *(disputes[0] if disputes else ()))
+        elif len(sides) > 1:
+            is_undecided = True
+            if sum(_count(side, known_wrong) < len(side) for side in sides) > 1:
+                disputes.append((part, sides))
+    disputed, sides = disputes[0] if disputes else ("", ())
+    return Verdict(cursor, wrong, disputed, sides, is_undecided)
 
 
 def is_majority(members: Collection[int], voters: Collection[int]) -> bool:

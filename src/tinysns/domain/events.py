@@ -80,7 +80,7 @@ class DataDiffers(Event, frozen=True, tag="data_differs"):
     table: str
     index: str = ""  # of that table, if only the index differs
     host: str = ""
-    sides: tuple[str, ...] = ()
+    sides: tuple[dict[int, str], ...] = ()  # the names of the members that agree, by node id
 
     @property
     def problem(self) -> Problem:
@@ -88,7 +88,7 @@ class DataDiffers(Event, frozen=True, tag="data_differs"):
         if self.host:
             sentence = f"the data of {self.host} differs from that of a majority of the voters, in {part}"
             return problem(Code.DATA_DIFFERS, sentence, host=self.host, table=self.table)
-        sides = " against ".join(self.sides)
+        sides = " against ".join(", ".join(side.values()) for side in self.sides)
         sentence = f"the masters differ in {part} ({sides}), and no majority of the voters agrees"
         return problem(Code.DATA_DISPUTED, sentence, table=self.table)
 

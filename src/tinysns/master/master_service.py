@@ -117,8 +117,8 @@ class MasterService(master_pb2_grpc.MasterServicer):
             raise CallFailed(StatusCode.FAILED_PRECONDITION, "FOREIGN_MEMBER", sentence)
 
     def _require_right_data(self) -> None:
-        if difference := self._replica.data.difference:
-            raise CallFailed(StatusCode.DATA_LOSS, "DATA_DIFFERS", f"{difference.sentence}; try another master")
+        if cause := self._replica.data.cause:
+            raise CallFailed(StatusCode.DATA_LOSS, "DATA_DIFFERS", f"{cause.sentence}; try another master")
 
     def _has_space_for_snapshot(self) -> bool:
         copy_bytes = self._state.database().stat().st_size
@@ -147,7 +147,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             cause=encode_problem(replica.cause),
             link_cause=encode_problem(replica.link_cause),
             load_cause=encode_problem(counters.saturation.cause),
-            data_cause=encode_problem(replica.data.difference or replica.data.dispute),
+            data_cause=encode_problem(replica.data.cause),
             compared_seconds_ago=replica.data.compared_seconds_ago,
             role=pb.Role.Name(view.role),
             leader=view.leader,

@@ -12,12 +12,13 @@ from tinysns.replication import own_data
 from tinysns.replication.own_data import OwnData
 from tinysns.replication.peers import Peers
 from tinysns.runtime.settings import MasterSettings, Member
-from tinysns.storage.parts import PARTS
+from tinysns.storage.parts import PARTS, past_new_posts
 from tinysns.wire.v1 import master_pb2 as pb
 
 PASS_PAUSE_SECONDS = 10.0
 NEW_LEADER_SECONDS = 2.0  # after an election, clients and the restarted master need the processors
 _CALL_SECONDS = 3.0  # in addition to the wait for the log index
+_CPU_SECONDS_PER_PEER = 0.001  # what the calls for one slice cost the leader
 _MAX_ATTEMPTS = 3  # to find a log index that no member has passed, and to confirm a difference
 
 
@@ -54,6 +55,7 @@ class Comparer:
         self._rows = comparison.FIRST_SLICE_ROWS
         self._lead_entries = 0  # how far beyond the end of the log the next index lies
         self._cpu_seconds = 0.0  # of the current slice, with all its attempts
+        self._pass_index = 0  # the end of the log when the pass began, or this member continued it
         self._leads = asyncio.Event()
 
     def set_leading(self, is_leading: bool) -> None:
@@ -68,7 +70,10 @@ class Comparer:
         while True:
             await self._leads.wait()
             await asyncio.sleep(NEW_LEADER_SECONDS)
+            self._pass_index = self._node.status().last
             while self._leads.is_set():
+                if not self._own.cursor:
+                    self._pass_index = self._node.status().last
                 began, self._cpu_seconds = loop.time(), 0.0
                 is_under_way = await self._compare_slice(self._own.cursor or dict.fromkeys(PARTS, ""))
                 pause_seconds = began + self._cpu_seconds / comparison.CPU_SHARE - loop.time()
@@ -135,7 +140,7 @@ class Comparer:
         nodes = (*(peer.node for peer in asked), self._settings.node)
         found = {node: reply for node, reply in zip(nodes, replies, strict=True) if reply and reply.node == node}
         if cpu_seconds := max(reply.cpu_seconds for reply in found.values()):
-            self._cpu_seconds += cpu_seconds
+            self._cpu_seconds += cpu_seconds + len(asked) * _CPU_SECONDS_PER_PEER
             self._rows = comparison.next_slice_rows(self._rows, cpu_seconds)
         return found
 
@@ -145,11 +150,12 @@ class Comparer:
             cluster_id=self._cluster_id,
             index=found.index,
             cursor=cursor,
-            next_cursor=verdict.next,
+            next_cursor=past_new_posts(verdict.next, self._pass_index),
             compared=found.replies,
             wrong=verdict.wrong,
             disputed=verdict.disputed,
-            sides=[", ".join(names[node] for node in side) for side in verdict.sides],
+            sides=[pb.Side(names={node: names[node] for node in side}) for side in verdict.sides],
+            is_undecided=verdict.is_undecided,
         )
 
 

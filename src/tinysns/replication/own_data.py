@@ -1,8 +1,11 @@
 """Each member's part in comparing the masters' data: it sends digests, and acts on the leader's reports.
 
-A member that differs from the majority marks its database, rejects clients, and steps aside, but still votes. The mark
-goes after a whole pass without a difference, or with the database. If most voters have a mark, each for other rows, no
-majority is right, and they all serve: so each quorum has a voter that serves.
+A member that differs from the majority marks its database, rejects clients, and steps aside, but still votes. If most
+voters have such a mark, each for other rows, no majority is right, and they all serve: so each quorum has a voter that
+serves. In a dispute, all members mark their databases, and serve.
+
+No member with a mark supplies a snapshot, because that copy would count as a second opinion. A mark goes after a whole
+pass that does not confirm it, or with the database.
 """
 
 import asyncio
@@ -11,6 +14,7 @@ import logging
 import sqlite3
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 
 import raftnode
@@ -31,7 +35,16 @@ from tinysns.wire.v1 import master_pb2 as pb
 log = logging.getLogger(__name__)
 
 INDEX_WAIT_SECONDS = 2.0
-SURVEY_SECONDS = 1.0  # how often a member with a mark asks whether the other voters have one
+REVIEW_SECONDS = 1.0  # how often a member with a mark checks the marks of the other voters, or the sides of a dispute
+
+
+@dataclass(slots=True)
+class _Pass:
+    """What this member has seen of the current pass."""
+
+    is_whole: bool = False  # it was compared in every slice
+    is_confirmed: bool = True  # it has differed from nobody, or only from a minority
+    has_dispute: bool = False
 
 
 class OwnData:
@@ -52,16 +65,23 @@ class OwnData:
         self._loop = asyncio.get_running_loop()
         self._views = Views(state)
         self._last_read: tuple[int, Path] | None = None  # the log index and the database of the last digests
-        self._is_pass_whole = self._is_pass_clean = self._is_pass_disputed = False
+        self._pass = _Pass()
         self._compared_at: float | None = None
-        self._has_mark = asyncio.Event()
-        self._are_most_marked = False
+        self._alarm: DataDiffers | None = None  # as in the mark
+        self._has_alarm = asyncio.Event()
+        self._storing = asyncio.Lock()
+        self._are_most_wrong = self._is_rejecting = False
         self.cursor: Cursor = {}
         """where the current pass continues; empty between two passes"""
-        self.difference: Problem | None = None
-        """set while the database has a mark"""
-        self.dispute: Problem | None = None
-        """set while masters differ and no majority agrees"""
+
+    @property
+    def cause(self) -> Problem | None:
+        """Set while this member differs from a majority, or else while members differ and no majority agrees."""
+        return self._alarm.problem if self._alarm else None
+
+    @property
+    def is_wrong(self) -> bool:
+        return self._alarm is not None and bool(self._alarm.host)
 
     @property
     def compared_seconds_ago(self) -> float | None:
@@ -70,26 +90,20 @@ class OwnData:
 
     def load_mark(self) -> None:
         """Call this at the start, and after a snapshot has replaced the database."""
-        self._is_pass_whole = False
-        self._set_difference(wrong_data.marked_part(self._state.database()))
+        self._pass = _Pass()
+        self._set_alarm(wrong_data.read_mark(self._state.database()))
 
     async def run(self) -> None:
         """Run for ever."""
         with contextlib.closing(self._views):
             while True:
-                await self._has_mark.wait()
-                others = await self._survey.ask_voters()
-                voters, _ = self._node.members()
-                marked = [s.node for s in others.values() if s and s.data_cause.code == Code.DATA_DIFFERS]
-                are_most_marked = 2 * len({self._settings.node, *marked}.intersection(voters)) > len(voters)
-                if self.difference and are_most_marked != self._are_most_marked:
-                    self._are_most_marked = are_most_marked
-                    self._update_refusal()
-                await asyncio.sleep(SURVEY_SECONDS)
+                await self._has_alarm.wait()
+                await (self._count_wrong_voters() if self.is_wrong else self._end_dispute_of_former_members())
+                await asyncio.sleep(REVIEW_SECONDS)
 
     async def digests(self, request: pb.SliceRequest) -> pb.SliceDigests:
         """Return the digests of a slice. They are missing unless the state was read right after the requested entry."""
-        reply = pb.SliceDigests(node=self._settings.node, differs=self.difference is not None)
+        reply = pb.SliceDigests(node=self._settings.node, differs=self.is_wrong)
         reading: asyncio.Future[asyncio.Future[None] | None] = self._loop.create_future()
         with self._applier.calling_at(request.index, lambda: reading.set_result(self._begin_reading(request, reply))):
             await asyncio.wait((reading,), timeout=INDEX_WAIT_SECONDS)
@@ -99,27 +113,31 @@ class OwnData:
         return reply
 
     async def take_report(self, report: pb.SliceReport) -> None:
-        database = self._state.database()
-        is_compared = self._settings.node in report.compared and self._last_read == (report.index, database)
-        if not any(report.cursor.values()):  # the first slice of a pass
-            self._is_pass_whole = self._is_pass_clean = True
-            self._is_pass_disputed = False
+        node, read = self._settings.node, (report.index, self._state.database())
+        is_compared = node in report.compared and self._last_read == read
+        wrong_part = report.wrong.get(node, "") if is_compared else ""
+        if not any(report.cursor.values()):
+            self._pass = _Pass(is_whole=True)
         elif report.cursor != self.cursor:
-            self._is_pass_whole = False
-        self._is_pass_whole &= is_compared
-        self.cursor = dict(report.next_cursor)
-        wrong_part = report.wrong.get(self._settings.node, "") if is_compared else ""
-        self._is_pass_clean &= not wrong_part and not report.disputed
-        self._note_dispute(report)
-        has_completed = self._is_pass_whole and not self.cursor
+            self._pass.is_whole = False
+        seen, self.cursor = self._pass, dict(report.next_cursor)
+        is_new_dispute = bool(report.disputed) and not seen.has_dispute
+        seen.is_whole &= is_compared
+        seen.has_dispute |= bool(report.disputed)
+        seen.is_confirmed &= not wrong_part and not report.is_undecided
+        has_completed = seen.is_whole and not self.cursor
         if has_completed:
             self._compared_at = self._loop.time()
-        if wrong_part and not self.difference:
-            self._set_difference(wrong_part)
-            await self._store(wrong_data.mark, database, wrong_part)
-        elif self.difference and has_completed and self._is_pass_clean:
-            await self._store(wrong_data.unmark, database)
-            self._set_difference("")
+        if self.is_wrong:
+            if has_completed and seen.is_confirmed:
+                await self._change_alarm(None)
+        elif wrong_part:
+            await self._change_alarm(_alarm(wrong_part, host=self._settings.name))
+        elif is_new_dispute:
+            sides = tuple(dict(sorted(side.names.items())) for side in report.sides)
+            await self._change_alarm(_alarm(report.disputed, sides=sides))
+        elif has_completed and not seen.has_dispute:
+            await self._change_alarm(None)
 
     def _begin_reading(self, request: pb.SliceRequest, reply: pb.SliceDigests) -> "asyncio.Future[None] | None":
         """Open a read transaction before the next entry is applied, and fill in `reply` in a thread."""
@@ -132,59 +150,65 @@ class OwnData:
         except sqlite3.Error as e:
             log.info("cannot read %s for a comparison: %s", database, e)
             return None
-        self._last_read = view.applied_index, database
+        self._last_read = request.index, database
         return self._loop.run_in_executor(None, _read, transaction, view, request, reply)
 
-    def _note_dispute(self, report: pb.SliceReport) -> None:
-        if report.disputed and not self._is_pass_disputed:
-            self._is_pass_disputed = True
-            alarm = _alarm(report.disputed, sides=tuple(report.sides))
-            if alarm.problem != self.dispute:
-                log.error(alarm)
-            self.dispute = alarm.problem
-        elif self.dispute and not self._is_pass_disputed and not self.cursor:
-            self.dispute = None
-            log.warning("the masters agree on their data again, or a majority does")
-
-    def _set_difference(self, part: str) -> None:
-        name, before = self._settings.name, self.difference
-        self.difference, self._are_most_marked = None, False
-        self._has_mark.clear()
-        if part:
-            alarm = _alarm(part, host=name)
-            log.error(alarm)
-            self.difference = alarm.problem
-            self._has_mark.set()
-        elif before:
-            log.warning("the data of %s equals that of the other masters again", name)
-        if self.difference or before:
+    async def _count_wrong_voters(self) -> None:
+        others = await self._survey.ask_voters()
+        voters, _ = self._node.members()
+        wrong = [status.node for status in others.values() if status and status.data_cause.code == Code.DATA_DIFFERS]
+        are_most_wrong = 2 * len({self._settings.node, *wrong}.intersection(voters)) > len(voters)
+        if self.is_wrong and are_most_wrong != self._are_most_wrong:
+            self._are_most_wrong = are_most_wrong
+            if are_most_wrong:
+                log.warning("serving clients in spite of wrong data, because most voters have wrong data")
             self._update_refusal()
 
-    def _update_refusal(self) -> None:
-        refusal = None if self._are_most_marked else self.difference
-        if self._are_most_marked:
-            log.warning("serving clients in spite of wrong data, because most voters have wrong data")
-        self._node.stay_aside(refusal is not None)
-        if refusal:
-            self._node.transfer()  # stepping aside takes a second, and at most half of the voters can
-        self._problems.data_changed(refusal)
-        self._on_change()
+    async def _end_dispute_of_former_members(self) -> None:
+        """The members that remain can be too few for another pass."""
+        members = {node for nodes in self._node.members() for node in nodes}
+        if self._alarm and members and sum(not members.isdisjoint(side) for side in self._alarm.sides) < 2:
+            await self._change_alarm(None)
 
-    async def _store(self, change: Callable[..., None], database: Path, *arguments: str) -> None:
+    async def _change_alarm(self, alarm: DataDiffers | None) -> None:
+        if alarm == self._alarm:
+            return
+        database = self._state.database()
+        self._set_alarm(alarm)
         try:
-            await asyncio.to_thread(change, database, *arguments)
+            async with self._storing:
+                await asyncio.to_thread(wrong_data.write_mark, database, alarm)
         except OSError as e:  # after a restart, the next pass decides again
             log.warning("cannot store the result of a comparison next to %s: %s", database, e)
+
+    def _set_alarm(self, alarm: DataDiffers | None) -> None:
+        before, self._alarm, self._are_most_wrong = self._alarm, alarm, False
+        if alarm:
+            self._has_alarm.set()
+            log.error(alarm)
+        elif before:
+            self._has_alarm.clear()
+            log.warning("the data of %s agrees with that of the majority again", self._settings.name)
+        self._update_refusal()
+
+    def _update_refusal(self) -> None:
+        is_rejecting = self.is_wrong and not self._are_most_wrong
+        if is_rejecting != self._is_rejecting:
+            self._is_rejecting = is_rejecting
+            self._node.stay_aside(is_rejecting)
+            if is_rejecting:
+                self._node.transfer()  # stepping aside takes a second, and at most half of the voters can
+            self._problems.data_changed(self.cause if is_rejecting else None)
+            self._on_change()
 
 
 def _read(transaction: contextlib.ExitStack, view: ReadView, request: pb.SliceRequest, reply: pb.SliceDigests) -> None:
     began = time.thread_time()
     try:
         with transaction:
-            if view.applied_index == request.index:
-                for part, digest in parts.digests(view, request.cursor, request.rows).items():
-                    reply.digests[part].sha256, reply.digests[part].last_key = digest
-                reply.is_read = True
+            for part, digest in parts.digests(view, request.cursor, request.rows).items():
+                reply.digests[part].sha256, reply.digests[part].last_key = digest
+            reply.is_read = True
     except parts.TooSlow:
         reply.is_too_slow = True
     except sqlite3.Error as e:
@@ -192,6 +216,6 @@ def _read(transaction: contextlib.ExitStack, view: ReadView, request: pb.SliceRe
     reply.cpu_seconds = time.thread_time() - began
 
 
-def _alarm(name: str, *, host: str = "", sides: tuple[str, ...] = ()) -> DataDiffers:
+def _alarm(name: str, *, host: str = "", sides: tuple[dict[int, str], ...] = ()) -> DataDiffers:
     part = parts.PARTS.get(name) or parts.Part(name, ())  # a later release can have more
     return DataDiffers(table=part.table, index=part.index, host=host, sides=sides)

@@ -127,7 +127,7 @@ class _Transfer:
             if self._download is not None and self._download.broke_at is None:
                 self._download.broke_at = time.monotonic()
             if isinstance(e, grpc.aio.AioRpcError) and e.code() == grpc.StatusCode.DATA_LOSS:
-                self._reject(address, "differs from that of the majority", began)
+                self._reject(address, "differs from that of other masters", began)
         except StateError as e:
             why = str(e)
             if isinstance(e, BadCopy):

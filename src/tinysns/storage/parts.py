@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from tinysns.domain import levels
 from tinysns.domain.comparison import MIN_SLICE_ROWS, Cursor, Digest
+from tinysns.domain.positions import end_of
 from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES
 from tinysns.storage.schema import FOREVER, lacks_post_keys
 from tinysns.storage.views import ReadView
@@ -21,7 +22,7 @@ from tinysns.storage.views import ReadView
 # One statement joins the values of many rows, because a step for each row would wait for the GIL each time. If a joined
 # column exceeds this size, the statement is repeated with fewer rows. It is above the longest text of any log entry.
 _MAX_JOINED_BYTES = 3 * 1024 * 1024
-_MAX_STATEMENT_ROWS = 4096
+_FIRST_STATEMENT_ROWS, _MAX_STATEMENT_ROWS = 20, 4096  # the first one shows how long the rows are
 # At first, statements are short and have pauses between them, so that a write never waits long for a processor. A slice
 # that takes longer than _GENTLE_SECONDS hurries, because its transaction keeps the write-ahead log from being reset.
 _GENTLE_ROWS, _GENTLE_PAUSE_SECONDS, _GENTLE_SECONDS = 512, 0.001, 0.15
@@ -30,8 +31,13 @@ _CODES_OF_WRONG_DATA = (sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CORRUPT, sqlite3.SQ
 _UNREADABLE = Digest(b"", "")
 
 _NAMES = frozenset(("name", "user", "target", "author"))
-# These are joined as hex, because SQLite before 3.37 ends a joined text at its first NUL.
-_BYTES = frozenset(("text", "token_sha256", "answers", "owner"))
+# How the value of a column is joined, unless it is a number. One flipped bit turns a text into a blob with the same
+# bytes, which breaks reads; blobs sort after all texts. Hex hides NULs, at which SQLite before 3.37 ends a joined text.
+_JOINED = {
+    **dict.fromkeys(_NAMES, "iif({0} < x'', {0}, '?')"),
+    **dict.fromkeys(("token_sha256", "answers", "owner"), "iif({0} >= x'', hex({0}), '?')"),
+    "text": "iif({0} < x'', hex({0}), '?')",
+}
 # Masters delete the rows of expired posts and sessions at different times.
 _KEPT_POST = "+position > (SELECT gone_position FROM meta)"
 _LIVE_SESSION = f"used_index >= (SELECT applied_index FROM meta) - {SESSION_LIFETIME_ENTRIES}"
@@ -50,22 +56,19 @@ class Part:
     def query(self, *, is_resumed: bool) -> str:
         """Return the query for the number of rows and each joined column. Its parameters are the key and a limit."""
         columns, key = (*self.key, *self.values), ", ".join(self.key)
-        # One flipped bit turns a text into a blob with the same bytes, which no look-up finds. Blobs sort last.
-        conditions = [self.where, *(f"+{name} < x''" for name in columns if name in _NAMES)]
-        if is_resumed:
-            conditions.append(f"({key}) > ({', '.join('?' * len(self.key))})")
-        joined = (f"CAST(group_concat({f'hex({name})' if name in _BYTES else name}) AS BLOB)" for name in columns)
+        after = f"AND ({key}) > ({', '.join('?' * len(self.key))})" if is_resumed else ""
+        joined = (f"CAST(group_concat({_JOINED.get(name, name).format(name)}) AS BLOB)" for name in columns)
         return f"""
         SELECT count(*), {", ".join(joined)} FROM (
           SELECT {", ".join(columns)} FROM {self.table} {self.index and f"INDEXED BY {self.index}"}
-          WHERE {" AND ".join(conditions)} ORDER BY {key} LIMIT ?
+          WHERE {self.where} {after} ORDER BY {key} LIMIT ?
         )"""
 
 
 PARTS = {
     part.index or part.table: part
     for part in (
-        Part("meta", ("id",), ("gone_position", "user_count")),  # its other columns may differ, and no read uses them
+        Part("meta", ("id",), ("applied_index", "gone_position", "user_count")),  # no read uses its other columns
         Part("users", ("name",), ("since",)),
         Part("accounts", ("name",), ("token_sha256",)),
         Part("follows", ("user", "target", "since"), ("until",)),
@@ -124,12 +127,22 @@ def digests(view: ReadView, cursor: Cursor, rows: int) -> dict[str, Digest]:
     return found
 
 
+def past_new_posts(cursor: Cursor, index: int) -> Cursor:
+    """Move a cursor that has reached the posts after this log entry on to the next author.
+
+    Otherwise, a pass would never end while one author posts faster than it reads.
+    """
+    keys = {name: json.loads(key) for name, key in cursor.items() if PARTS[name].table == "posts"}
+    return {**cursor} | {name: json.dumps([key[0], FOREVER]) for name, key in keys.items() if key[1] > end_of(index)}
+
+
 def _left_out(database: sqlite3.Connection) -> set[str]:
     """Return the parts in which intact masters can differ."""
     names = {"post_keys"} if lacks_post_keys(database) else set[str]()  # its disk had no room for the index
-    # Release 0.3.0 stores no deletions. The default of the column shows the release that has created the data.
+    # Release 0.3.0 stores no deletions, and 0.4.0 skips those whose post it has swept. The default of the column shows
+    # the release that has created the data, and no earlier one can open it.
     query = "SELECT 1 FROM pragma_table_info('meta') WHERE name = 'level' AND CAST(dflt_value AS INTEGER) < ?"
-    if database.execute(query, (levels.ONE_LIMIT,)).fetchall():
+    if database.execute(query, (levels.ALL_NUMBERED,)).fetchall():
         names |= {name for name, part in PARTS.items() if part.table == "deletions"}
     return names
 
@@ -148,7 +161,7 @@ def _digest_or_unreadable(database: sqlite3.Connection, part: Part, after: str, 
 def _digest(database: sqlite3.Connection, part: Part, key: list[str | int], rows: int, pace: _Pace) -> Digest:
     """Hash each column by itself, so that the number of rows in a statement does not matter."""
     hashes = [hashlib.sha256() for _ in (*part.key, *part.values)]
-    queries, fitting_rows = (part.query(is_resumed=False), part.query(is_resumed=True)), rows
+    queries, fitting_rows = (part.query(is_resumed=False), part.query(is_resumed=True)), _FIRST_STATEMENT_ROWS
     while rows:
         limit = min(pace.next_rows(), fitting_rows, rows)
         try:
@@ -168,6 +181,7 @@ def _digest(database: sqlite3.Connection, part: Part, key: list[str | int], rows
         if key <= before:  # the pass would never end
             return _UNREADABLE
         rows -= count
+        fitting_rows = max(1, count * _MAX_JOINED_BYTES // 3 // max(len(joined or b",") for joined in columns))
     return Digest(hashlib.sha256(b"".join(one.digest() for one in hashes)).digest(), json.dumps(key) if key else "")
 
 

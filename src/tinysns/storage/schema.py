@@ -290,5 +290,6 @@ def columns_of(database: sqlite3.Connection, table: str) -> Columns:
 
 
 def _number(database: sqlite3.Connection, query: str) -> int:
-    (value,) = database.execute(query).fetchone()
-    return int(value)
+    if (row := database.execute(query).fetchone()) is None:  # only the table meta can lack its row
+        raise StateError("the table meta of the state is empty", "rebuild this member from the others")
+    return int(row[0])

@@ -1,31 +1,32 @@
-"""The mark of a database that differs from those of the other masters (domain/comparison.py).
+"""The mark of a database that differs from those of other masters (domain/comparison.py).
 
-It lies next to the database, so it outlasts a restart, and goes when a snapshot or a restore replaces that file.
-Earlier releases ignore it.
+It holds the alarm as JSON. It lies next to the database, so it outlasts a restart, and goes when a snapshot or a
+restore replaces that file. Earlier releases ignore it.
 """
 
 from pathlib import Path
 
+from msgspec import DecodeError, json
+
+from tinysns.domain.events import DataDiffers
 from tinysns.storage.disk import replace_durably
 
-_UNKNOWN_PART = "unknown"
+
+def write_mark(database: Path, alarm: DataDiffers | None) -> None:
+    """None removes the mark."""
+    if alarm is None:
+        _mark_of(database).unlink(missing_ok=True)
+    else:
+        replace_durably(_mark_of(database), f"{json.encode(alarm).decode()}\n")
 
 
-def mark(database: Path, part: str) -> None:
-    """Note in which table or index the database differs."""
-    replace_durably(_mark_of(database), f"{part}\n")
-
-
-def unmark(database: Path) -> None:
-    _mark_of(database).unlink(missing_ok=True)
-
-
-def marked_part(database: Path) -> str:
-    """Return the name of the table or index in the mark; empty if there is no mark."""
+def read_mark(database: Path) -> DataDiffers | None:
     try:
-        return _mark_of(database).read_text(encoding="utf-8", errors="replace").strip() or _UNKNOWN_PART
+        return json.decode(_mark_of(database).read_bytes(), type=DataDiffers)
     except FileNotFoundError:
-        return ""
+        return None
+    except DecodeError:  # the next pass shows whether the data is right
+        return DataDiffers(table="unknown", host="this host")
 
 
 def _mark_of(database: Path) -> Path:

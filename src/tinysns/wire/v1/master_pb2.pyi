@@ -243,7 +243,7 @@ class PartDigest(_message.Message):
     def __init__(self, sha256: _Optional[bytes] = ..., last_key: _Optional[str] = ...) -> None: ...
 
 class SliceReport(_message.Message):
-    __slots__ = ("cluster_id", "index", "cursor", "next_cursor", "compared", "wrong", "disputed", "sides")
+    __slots__ = ("cluster_id", "index", "cursor", "next_cursor", "compared", "wrong", "disputed", "sides", "is_undecided")
     class CursorEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -273,6 +273,7 @@ class SliceReport(_message.Message):
     WRONG_FIELD_NUMBER: _ClassVar[int]
     DISPUTED_FIELD_NUMBER: _ClassVar[int]
     SIDES_FIELD_NUMBER: _ClassVar[int]
+    IS_UNDECIDED_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     index: int
     cursor: _containers.ScalarMap[str, str]
@@ -280,8 +281,22 @@ class SliceReport(_message.Message):
     compared: _containers.RepeatedScalarFieldContainer[int]
     wrong: _containers.ScalarMap[int, str]
     disputed: str
-    sides: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, cluster_id: _Optional[str] = ..., index: _Optional[int] = ..., cursor: _Optional[_Mapping[str, str]] = ..., next_cursor: _Optional[_Mapping[str, str]] = ..., compared: _Optional[_Iterable[int]] = ..., wrong: _Optional[_Mapping[int, str]] = ..., disputed: _Optional[str] = ..., sides: _Optional[_Iterable[str]] = ...) -> None: ...
+    sides: _containers.RepeatedCompositeFieldContainer[Side]
+    is_undecided: bool
+    def __init__(self, cluster_id: _Optional[str] = ..., index: _Optional[int] = ..., cursor: _Optional[_Mapping[str, str]] = ..., next_cursor: _Optional[_Mapping[str, str]] = ..., compared: _Optional[_Iterable[int]] = ..., wrong: _Optional[_Mapping[int, str]] = ..., disputed: _Optional[str] = ..., sides: _Optional[_Iterable[_Union[Side, _Mapping]]] = ..., is_undecided: _Optional[bool] = ...) -> None: ...
+
+class Side(_message.Message):
+    __slots__ = ("names",)
+    class NamesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: int
+        value: str
+        def __init__(self, key: _Optional[int] = ..., value: _Optional[str] = ...) -> None: ...
+    NAMES_FIELD_NUMBER: _ClassVar[int]
+    names: _containers.ScalarMap[int, str]
+    def __init__(self, names: _Optional[_Mapping[int, str]] = ...) -> None: ...
 
 class SliceReportReply(_message.Message):
     __slots__ = ()

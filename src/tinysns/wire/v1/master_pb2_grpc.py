@@ -86,7 +86,7 @@ class MasterServicer:
 
     def FetchState(self, request, context):
         """Sends a snapshot of the state, at at_least_index or later, to a member that is too far behind. Fails with DATA_LOSS
-        if this master's data differs from the majority's.
+        if this master's data differs from that of others, unless a majority agrees with it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
