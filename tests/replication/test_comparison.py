@@ -268,22 +268,24 @@ async def test_a_member_acts_only_on_slices_that_it_has_read_and_is_right_only_a
 
 async def test_passes_end_although_requests_arrive_late_and_an_author_outruns_them(tmp_path, monkeypatch):
     async def late(request):
+        are_ahead.append(request.index > leader.native.status().last)
         await asyncio.sleep(0.02)
         return await digests(request)
 
     async def post():
         for number in itertools.count(1):
-            await leader.write(3, number, Post("bob", ("",) * 200))
+            await leader.write(3, number, Post("bob", ("",) * 50))
 
-    async with running(tmp_path, 3) as cluster:
+    async with running(tmp_path, 3, retention_posts=500) as cluster:
         await fill(cluster)
         leader, data = await cluster.lead(1), cluster.members[3].replica.data
-        digests = data.digests
+        digests, are_ahead = data.digests, []
         monkeypatch.setattr(data, "digests", late)
         monkeypatch.setattr(comparison, "MAX_SLICE_ROWS", 120)
         posting = asyncio.ensure_future(post())
         try:
-            await whole_pass(cluster, passes=1)
+            await whole_pass(cluster, passes=3)
+            await until(lambda: any(are_ahead), "the leader names an index that is still to come")
         finally:
             posting.cancel()
 
