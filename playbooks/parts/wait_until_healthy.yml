@@ -48,7 +48,7 @@
         - name: Show the leader
           ansible.builtin.debug:
             msg: >-
-              {{ [verify_found.leader ~ ' leads, and ' ~ verify_found.serving | sort | join(', ') ~ ' serve']
+              {{ [verify_found.leader ~ ' leads, and ' ~ verify_found.with_clients | join(', ') ~ ' serve']
                  + verify_found.problems | map('regex_replace', '^', 'Warning: ') }}
       rescue:
         - name: Check root access on all hosts

@@ -19,6 +19,7 @@ _value:
     - C(answered), C(healthy) and C(leaderless) are booleans. Readers do not count for C(healthy).
     - C(leader) is a name or empty, and C(commit_index) is the leader's. C(backup_routers) is their number.
     - C(serving) lists masters and readers, the most advanced last. C(lag) has the log entries that each of these lacks.
+    - C(with_clients) has those of C(serving) that neither are aside nor have wrong data, by name.
     - C(down) lists the voters that neither serve nor are aside. C(problems) has sentences.
     - C(dispute) is a sentence if masters have different data and no majority agrees, and else empty.
     - C(level) is the leader's. C(release_level) is the highest that all masters can apply, or 0 if one reports none.
@@ -44,6 +45,7 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
         "commit_index": masters.get(leader, {}).get("commit_index", 0),
         "backup_routers": len(status.get("backup_routers", [])),
         "serving": serving,
+        "with_clients": sorted(name for name in serving if masters[name]["serving"]),
         "lag": {name: max(applied.values()) - applied[name] for name in serving},
         "down": down,
         "level": masters.get(leader, {}).get("level", 0),

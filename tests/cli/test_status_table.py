@@ -14,6 +14,7 @@ from tinysns.operators.status import ClusterStatus, KnownMaster, ListedMaster, M
 HOSTS = ("h1", "h2", "h3")
 ADDRESSES = {name: f"10.0.0.{i}" for i, name in enumerate(HOSTS, start=1)}
 KNOWN = tuple(KnownMaster(f"{ADDRESSES[name]}:3011", name, True) for name in HOSTS)
+DIFFERS = Problem(Code.DATA_DIFFERS, "its data differs")
 
 
 def routing(name: str) -> RouterState:
@@ -102,6 +103,25 @@ def test_a_master_that_does_not_fit_the_others_is_one_problem(change: dict[str, 
     first, *others = healthy().masters
     (found,) = dataclasses.replace(healthy(), masters=(dataclasses.replace(first, **change), *others)).problems()
     assert re.fullmatch(problem, found)
+
+
+@pytest.mark.parametrize(
+    ("change", "voters", "end"),
+    [
+        (
+            {"serving": False, "cause": DIFFERS, "data_cause": DIFFERS},
+            (1, 2, 3),
+            "does not serve: .* replace_discard=yes",
+        ),
+        ({"data_cause": DIFFERS}, (1, 2, 3), "but it serves because most voters differ.* replace_discard=yes"),
+        ({"serving": False, "cause": Problem(Code.SNAPSHOTS_REJECTED, "none is intact")}, (1, 2), "salvage .*"),
+    ],
+)
+def test_a_problem_with_data_has_a_step_that_can_be_copied(change, voters, end) -> None:
+    leader, other, last = healthy().masters
+    leader = dataclasses.replace(leader, voters=voters, learners=() if 3 in voters else (3,))
+    status = dataclasses.replace(healthy(), masters=(leader, other, dataclasses.replace(last, **change)))
+    assert re.search(f"{end}$", status_table.problem_lines(status, Place.DEPLOYED))
 
 
 def test_causes_come_before_their_consequences() -> None:

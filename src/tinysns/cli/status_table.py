@@ -3,6 +3,7 @@
 import asyncio
 import dataclasses
 import json
+import re
 import sys
 import time
 from typing import Any
@@ -67,7 +68,8 @@ def problem_lines(status: ClusterStatus, place: Place) -> str:
     lines, steps = [f"{verdict}:"], set()
     for finding in findings:
         step = next_step(finding.problem, place)
-        lines.append(f"- {finding.sentence}." + ("" if step in steps else f" Next: {step}."))
+        end = "" if re.search(r"(\.yml|=\S+)$", step) else "."  # people would copy it with the command
+        lines.append(f"- {finding.sentence}." + ("" if step in steps else f" Next: {step}{end}"))
         steps.add(step)
     return "\n".join(lines)
 
@@ -159,7 +161,7 @@ def _master(master: MasterState, slave: SlaveState, role: Text) -> tuple[str | T
 def _role(master: MasterState, status: ClusterStatus, found: Overview) -> Text:
     if master in status.removed:
         return _bad("removed")
-    if master.has_wrong_data:
+    if master.data_cause and master.data_cause.code == Code.DATA_DIFFERS:
         return _bad("wrong data")
     role = found.roles[master.name]
     if role is Role.LEADER:

@@ -25,7 +25,7 @@ def salvage(source: Path, file: Path) -> dict[str, object]:
     try:
         found, losses = backups.salvage(source, file)
         if (alarm := wrong_data.read_mark(source)) and alarm.host:
-            click.echo(f"sns: {alarm.problem.sentence}; prefer another host", err=True)
+            click.echo(f"sns: {alarm.problem.sentence}; use it only if you know that it is right", err=True)
     except (StateError, OSError) as e:
         raise click.ClickException(str(e)) from None
     except sqlite3.Error as e:  # errors of reading only make the result incomplete

@@ -188,7 +188,8 @@ def _of_master(cluster: ClusterState, found: Overview, master: MasterState) -> I
     else:
         yield Symptom(cause, Kind.MASTER_LACKS_LEADER)
     if master.data_cause and master.data_cause.code == Code.DATA_DIFFERS and not master.has_wrong_data:
-        yield Symptom(master.data_cause, spares_quorum=True)
+        serves = ", but it serves because most voters differ" if master.serving else ""
+        yield Symptom(master.data_cause.told_as(master.data_cause.sentence + serves), spares_quorum=True)
 
 
 def _of_reports(cluster: ClusterState, master: MasterState, slave: SlaveState) -> Iterator[Symptom]:
@@ -213,6 +214,7 @@ def _of_reports(cluster: ClusterState, master: MasterState, slave: SlaveState) -
 def _of_members(cluster: ClusterState, leader: MasterState) -> Iterator[Symptom]:
     """Compare the members in the leader's log with the settings."""
     listed = cluster.listed
+    without_snapshot = [m.name for m in cluster.masters if m.cause and m.cause.code == Code.SNAPSHOTS_REJECTED]
 
     def differs(name: str, how: str, *, spares_quorum: bool = False) -> Symptom:
         return Symptom(problem(Code.MEMBERS_DIFFER, f"the master {name} {how}"), host=name, spares_quorum=spares_quorum)
@@ -223,7 +225,7 @@ def _of_members(cluster: ClusterState, leader: MasterState) -> Iterator[Symptom]
                 yield differs(m.name, "votes, but its settings make it a reader")
         elif m.node not in leader.learners:
             yield differs(m.name, "is not a member", spares_quorum=m.reader)
-        elif not m.reader:
+        elif not m.reader and m.name not in without_snapshot:  # that cause has the better advice
             yield differs(m.name, "has no vote yet")
     # A master of release 0.2.0 lists nobody, so the nodes of masters that do not answer can be unknown.
     nameless = set(leader.voters) - {m.node for m in listed.values()}

@@ -51,6 +51,7 @@ class Problems:
         self._full_disk = of_folder(Code.DISK_FULL, "", settings.data)  # once, because a disk can hang later
         self._aside = ""
         self._wrong_data: Problem | None = None
+        self._has_asked_aside = False
         self._link = LeaderLink(settings.consensus.link_timeout_seconds)
         self.stopping = ""
         self.disk = ""
@@ -133,19 +134,21 @@ class Problems:
 
     def data_changed(self, wrong_data: Problem | None) -> None:
         """Update the refusal after a comparison with the other masters (own_data.py)."""
-        if self._wrong_data and self._aside:  # the leader's decision lasts for some seconds more
-            self._aside = f"{self._name} had wrong data, and serves again in a few seconds"
         self._wrong_data = wrong_data
+        self._has_asked_aside |= wrong_data is not None
 
     def leader_found(self, found: Elected) -> None:
         self._link = self._link.found(found.leader, found.term, found.lost_ms / 1000, self._loop.time())
 
     def aside_changed(self, aside: Aside) -> None:
         """Update the refusal after a new decision of the leader."""
-        if stage := aside.members.get(self._settings.node):
+        stage = aside.members.get(self._settings.node)
+        if stage == "STATE" and self._has_asked_aside:  # the decision outlasts its cause by some seconds
+            self._aside = f"{self._name} has stepped aside because of its data, and serves again in a few seconds"
+        elif stage:
             self._aside = f"{self._name} is slower than the others: {_LAGS[stage].format(data=self._settings.data)}"
         elif self._aside:
-            self._aside = ""
+            self._aside, self._has_asked_aside = "", self._wrong_data is not None
             log.info("keeping pace with the other masters again")
 
     def disk_changed(self, health: Health, status: Status) -> None:
