@@ -57,6 +57,10 @@ def million(result: Result) -> Iterator[Block]:
     yield Block(FIGURES, "million", _crowd_table(result, _MILLION_ROWS))
 
 
+def comparison(result: Result) -> Iterator[Block]:
+    yield Block(FIGURES, "comparison", _crowd_table(result, ("comparison", "detection")))
+
+
 def _crowd_table(result: Result, names: Sequence[str]) -> str:
     found = result.results
     measured = [name for name in names if name in found.measures]

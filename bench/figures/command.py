@@ -78,8 +78,9 @@ def _result_options(command: Callable[..., None]) -> Callable[..., None]:
 def command(only: tuple[str, ...], again: bool, inventory: Path, output: Path | None, **paths: _OptionValue) -> None:
     """Measure the figures in the docs, and rewrite their blocks in the pages. Run it as root on an idle machine.
 
-    By default, all parts run except `million` and `hour`. The parts `peers`, `mix`, `crowd`, `million` and `scale` need
-    a machine without a running lab. For the others, the command starts the lab and deploys to it, unless it is running.
+    By default, all parts run except `million`, `comparison` and `hour`. The parts `peers`, `mix`, `crowd`, `million`,
+    `comparison` and `scale` need a machine without a running lab. For the others, the command starts the lab and
+    deploys to it, unless it is running.
 
     A part fails if its chaos run was too busy to measure. `example` and `evaluation` fail after any warning.
     """

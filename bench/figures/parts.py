@@ -10,6 +10,7 @@ part, so that the docs have one value for it. Only `peers` repeats some, because
     crowd        waits and costs of thousands of clients
     scale        CPU time of a delivery, a page and a post
     million      memory of a master, a backup and a rebuild. It needs 35 GB of disk space
+    comparison   how soon the masters find a wrong row, and at what cost
     evaluation   course clients, and posts in batches
     lab          the login of a new client
     example      the example report, and its picture. It needs Chromium
@@ -73,6 +74,13 @@ PARTS = {
         options=_only("large"),
         result=_BENCH / "crowd.json",
         blocks=benchmarks.million,
+        is_default=False,
+    ),
+    "comparison": Part(
+        target="make bench-crowd",
+        options='BENCH="--only comparison --users 100000 --row-seconds 600"',
+        result=_BENCH / "crowd.json",
+        blocks=benchmarks.comparison,
         is_default=False,
     ),
     "scale": Part(
