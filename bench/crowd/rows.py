@@ -53,7 +53,7 @@ ROWS = {
         "Comparing the masters' data with {users} users, of 10 posts and 20 follows each",
         "{value} s; the busiest idle master uses {CPU %} % of a core in all, and {MiB} MiB more",
     ),
-    "detection": ("Until a master with one wrong row rejects clients, at worst", "{value} s"),
+    "detection": ("From deleting a row that was just compared until its master rejects clients", "{value} s"),
     "large_memory": ("Memory of a master with {large_users} users", "{value} MiB"),
     "large_calls": ("CPU per request, compared with {users} users", "at most {value} times as much"),
     "large_kill": ("Delivery to {crowd} plain clients, leader killed", "{value} s"),
