@@ -24,8 +24,6 @@ def verdict(of_voters, of_replicas="", known_wrong=()):
         ("aaa-", "", []),
         ("baaa", "", [1]),
         ("aa!", "", [3]),
-        ("!!a", "", [1, 2]),  # no majority is needed to tell that these are corrupt
-        ("a", "!", [2]),
         ("aaa-", "b", [5]),
         ("aab", "bbb", [3, 4, 5, 6]),  # replicas can have copied a wrong snapshot
         ("a", "ab", [3]),
@@ -48,6 +46,13 @@ def test_a_member_is_wrong_if_it_differs_from_a_majority_of_the_voters(of_voters
 )
 def test_without_a_majority_nobody_is_wrong_and_the_pass_goes_on(of_voters, of_replicas, sides):
     assert verdict(of_voters, of_replicas) == Verdict({"posts": "a"}, {}, "posts", sides, is_undecided=True)
+
+
+@pytest.mark.parametrize(
+    ("of_voters", "of_replicas", "wrong"), [("!!a", "", [1, 2]), ("a", "!", [2]), ("a!-", "", [2])]
+)
+def test_unreadable_rows_are_wrong_without_a_majority_but_prove_no_others_right(of_voters, of_replicas, wrong):
+    assert verdict(of_voters, of_replicas) == Verdict({"posts": "a"}, dict.fromkeys(wrong, "posts"), is_undecided=True)
 
 
 def test_rows_that_nobody_can_read_end_their_part_in_a_dispute():

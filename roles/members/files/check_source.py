@@ -28,7 +28,7 @@ def problem_of(master_toml: Path, *, serves: bool, needs_room: bool, is_only_vot
     mark = database.with_name("sns.db-differs")  # storage/wrong_data.py
     # Nothing can settle a dispute between the only voter and a replica, except the choice of which one to delete.
     if mark.exists() and not (is_only_voter and json.loads(mark.read_text()).get("sides")):
-        return "its data differs from that of other masters, and no majority confirms it"
+        return f"its data differs from that of other masters, as {mark} records"
     if not serves:
         return "its master does not serve"
     needed_bytes = database.stat().st_size + (settings["reserve_mb"] << 20)

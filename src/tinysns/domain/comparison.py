@@ -71,16 +71,15 @@ def judge(
         found = {node: of_node[part] for node, of_node in sorted(digests.items()) if part in of_node}
         if not found:
             continue
-        if readable := {node: digest for node, digest in found.items() if digest.sha256}:
-            wrong, found = dict.fromkeys(found.keys() - readable.keys(), part) | wrong, readable
-        sides = _sides(found)
+        readable = {node: digest for node, digest in found.items() if digest.sha256} or found
+        sides = _sides(readable)
         best = max(sides, key=lambda side: (_count(side, voters), len(side)))
         if found[best[0]].last_key:
             cursor[part] = found[best[0]].last_key
         if is_majority(best, voters):
             wrong = {node: part for node in found if node not in best} | wrong
-        elif len(sides) > 1:
-            is_undecided = True
+        elif len(best) < len(found):
+            wrong, is_undecided = {node: part for node in found if node not in readable} | wrong, True
             if sum(_count(side, known_wrong) < len(side) for side in sides) > 1:
                 disputes.append((part, sides))
     disputed, sides = disputes[0] if disputes else ("", ())

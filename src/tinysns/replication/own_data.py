@@ -5,7 +5,7 @@ voters have such a mark, each for other rows, no majority is right, and they all
 serves. In a dispute, all members mark their databases, and serve.
 
 No member with a mark supplies a snapshot, because that copy would count as a second opinion. A mark goes after a whole
-pass that does not confirm it, or with the database.
+pass in which the member differs from nobody but a minority, or with the database.
 """
 
 import asyncio
@@ -128,16 +128,13 @@ class OwnData:
         has_completed = seen.is_whole and not self.cursor
         if has_completed:
             self._compared_at = self._loop.time()
-        if self.is_wrong:
-            if has_completed and seen.is_confirmed:
-                await self._change_alarm(None)
-        elif wrong_part:
+        if has_completed and seen.is_confirmed:
+            await self._change_alarm(None)
+        elif wrong_part and not self.is_wrong:
             await self._change_alarm(_alarm(wrong_part, host=self._settings.name))
-        elif is_new_dispute:
+        elif is_new_dispute and not self.is_wrong:
             sides = tuple(dict(sorted(side.names.items())) for side in report.sides)
             await self._change_alarm(_alarm(report.disputed, sides=sides))
-        elif has_completed and not seen.has_dispute:
-            await self._change_alarm(None)
 
     def _begin_reading(self, request: pb.SliceRequest, reply: pb.SliceDigests) -> "asyncio.Future[None] | None":
         """Open a read transaction before the next entry is applied, and fill in `reply` in a thread."""
