@@ -296,11 +296,20 @@ def _figures_of_data(status: pb.MasterStatus) -> Iterator[Figure]:
         found = [status.data_cause.fields["table"]] if status.data_cause.code == code else []
         return {(status.name, table): table in found for table in (*(part.table for part in PARTS.values()), *found)}
 
-    labels = "master", "table"
-    differs = "1 if this table, or an index of it, differs from a majority's. playbooks/replace.yml repairs that"
-    yield Figure("tinysns_master_data_differs", by_table(Code.DATA_DIFFERS), differs, labels)
-    disputed = "1 if masters differ in this table, and no majority agrees"
-    yield Figure("tinysns_master_data_disputed", by_table(Code.DATA_DISPUTED), disputed, labels)
-    age_seconds = status.compared_seconds_ago if status.HasField("compared_seconds_ago") else math.nan
-    meaning = "Time since all its data was last compared with the other masters'; NaN before the first time"
-    yield Figure("tinysns_master_comparison_age_seconds", age_seconds, meaning)
+    yield Figure(
+        "tinysns_master_data_differs",
+        by_table(Code.DATA_DIFFERS),
+        "1 if this table, or an index of it, differs from the majority's, which playbooks/replace.yml repairs",
+        labels=("master", "table"),
+    )
+    yield Figure(
+        "tinysns_master_data_disputed",
+        by_table(Code.DATA_DISPUTED),
+        "1 if masters differ in this table, and no majority agrees",
+        labels=("master", "table"),
+    )
+    yield Figure(
+        "tinysns_master_comparison_age_seconds",
+        status.compared_seconds_ago if status.HasField("compared_seconds_ago") else math.nan,
+        "Time since all its data was last compared with that of the other masters; NaN before the first time",
+    )
