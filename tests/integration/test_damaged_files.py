@@ -14,6 +14,7 @@ from contextlib import closing
 import grpc
 import pytest
 
+from tests import waiting
 from tests.integration.checks import compared_again
 from tests.integration.options import UNPATCHED
 from tests.integration.trusting_master import TRUSTING_MASTER
@@ -141,6 +142,7 @@ async def test_an_edited_database_is_named_everywhere_and_is_no_source(
         await compared_again(service, *service.names)
         edit(database_in_force(service.folder / host / "data/state"), EDITS["posts"])
         await until_explained(service, host, f"the data of {host} differs from that of a majority")
+        await waiting.until(lambda: [*(service.folder / host).glob("data/state/*/sns.db-differs")])
         await ann.post("the others go on")
         pages = await asyncio.gather(*(client.timeline_page("bob", forwards=True) for _ in range(64)))
         assert {tuple(post.text for post in page.posts) for page in pages} == {("pay 100", "the others go on")}

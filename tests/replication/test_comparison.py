@@ -5,6 +5,7 @@ import itertools
 import random
 import re
 from collections import Counter
+from unittest import mock
 
 import pytest
 
@@ -20,6 +21,7 @@ from tinysns.domain.writes import Deletion, Follow, Login, Outcome, Post, Regist
 from tinysns.master.member_changes import Members
 from tinysns.replication import applier, comparer
 from tinysns.replication.interface import NotServing
+from tinysns.storage import wrong_data
 from tinysns.storage.integrity import expected_tables
 from tinysns.wire.v1 import master_pb2 as pb
 
@@ -128,6 +130,7 @@ async def test_a_wrong_leader_hands_over_and_only_votes_also_after_a_restart_unt
         wrong = await cluster.lead(1)
         await corrupt(wrong, EDITS["posts"])
         await until(lambda: rejecting(cluster) == [1] and cluster.leader not in (None, wrong))
+        await until(lambda: wrong_data.read_mark(wrong.state.database()))
         await wrong.kill()
         await wrong.start()
         assert causes(cluster) == {1: "posts"}
@@ -145,7 +148,7 @@ async def test_a_wrong_leader_hands_over_and_only_votes_also_after_a_restart_unt
         assert not any("no majority" in alarm for alarm in cluster.alarms.found)
 
         await corrupt(wrong, "UPDATE posts SET text = 'pay 100'")
-        await until(lambda: not causes(cluster))
+        await until(lambda: not causes(cluster) and not wrong_data.read_mark(wrong.state.database()))
         await wrong.kill()
         await wrong.start()
         assert not causes(cluster)
@@ -258,7 +261,10 @@ async def test_a_member_acts_only_on_slices_that_it_has_read_and_is_right_only_a
             return data.is_wrong
 
         assert not await report("", "", wrong={1: "users"}, index=index - 1)
-        assert await report("", "", wrong={1: "users"})
+        with mock.patch.object(wrong_data, "replace_durably", side_effect=OSError("the disk is full")):
+            assert await report("", "", wrong={1: "users"})
+        assert await report("", "a")
+        assert wrong_data.read_mark(member.state.database())
         assert [await report("", "a"), await report("b", "")] == [True, True]
         assert [await report("", "a", compared=[]), await report("a", "")] == [True, True]
         assert [await report("", "a", is_undecided=True), await report("a", "")] == [True, True]

@@ -67,7 +67,8 @@ class OwnData:
         self._last_read: tuple[int, Path] | None = None  # the log index and the database of the last digests
         self._pass = _Pass()
         self._compared_at: float | None = None
-        self._alarm: DataDiffers | None = None  # as in the mark
+        self._alarm: DataDiffers | None = None
+        self._stored_alarm: DataDiffers | None = None  # in the mark
         self._has_alarm = asyncio.Event()
         self._storing = asyncio.Lock()
         self._are_most_wrong = self._is_rejecting = False
@@ -91,7 +92,8 @@ class OwnData:
     def load_mark(self) -> None:
         """Call this at the start, and after a snapshot has replaced the database."""
         self._pass = _Pass()
-        self._set_alarm(wrong_data.read_mark(self._state.database()))
+        self._stored_alarm = wrong_data.read_mark(self._state.database())
+        self._set_alarm(self._stored_alarm)
 
     async def run(self) -> None:
         """Run for ever."""
@@ -135,6 +137,8 @@ class OwnData:
         elif is_new_dispute and not self.is_wrong:
             sides = tuple(dict(sorted(side.names.items())) for side in report.sides)
             await self._change_alarm(_alarm(report.disputed, sides=sides))
+        else:
+            await self._store_mark()
 
     def _begin_reading(self, request: pb.SliceRequest, reply: pb.SliceDigests) -> "asyncio.Future[None] | None":
         """Open a read transaction before the next entry is applied, and fill in `reply` in a thread."""
@@ -168,15 +172,22 @@ class OwnData:
             await self._change_alarm(None)
 
     async def _change_alarm(self, alarm: DataDiffers | None) -> None:
-        if alarm == self._alarm:
-            return
-        database = self._state.database()
-        self._set_alarm(alarm)
-        try:
-            async with self._storing:
+        if alarm != self._alarm:
+            self._set_alarm(alarm)
+        await self._store_mark()
+
+    async def _store_mark(self) -> None:
+        """Each report calls this, because a cancelled call or a full disk can have prevented the last attempt."""
+        async with self._storing:
+            database, alarm = self._state.database(), self._alarm
+            if alarm == self._stored_alarm:
+                return
+            try:
                 await asyncio.to_thread(wrong_data.write_mark, database, alarm)
-        except OSError as e:  # after a restart, the next pass decides again
-            log.warning("cannot store the result of a comparison next to %s: %s", database, e)
+            except OSError as e:
+                log.warning("cannot store the result of a comparison next to %s: %s", database, e)
+            else:
+                self._stored_alarm = alarm
 
     def _set_alarm(self, alarm: DataDiffers | None) -> None:
         before, self._alarm, self._are_most_wrong = self._alarm, alarm, False
