@@ -1,9 +1,11 @@
 """A write is executed at most once, however late it is repeated."""
 
+import runpy
 import tempfile
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import closing
+from enum import IntEnum
 from pathlib import Path
 
 import pytest
@@ -12,6 +14,7 @@ from hypothesis import strategies as st
 
 from tests.storage.logs import CLUSTER, Entry, digest, entry, post
 from tinysns.domain.writes import MAX_SESSIONS, SESSION_LIFETIME_ENTRIES, Command, Login, Outcome
+from tinysns.storage import sessions as session_table
 from tinysns.storage.ledger import Changes, Ledger
 from tinysns.storage.state import StateMachine
 
@@ -124,3 +127,11 @@ def test_a_log_of_an_earlier_release_is_read_by_its_rules() -> None:
 
 def test_there_is_room_for_the_sessions_of_one_entry() -> None:
     assert MAX_SESSIONS > 1 << 16
+
+
+def test_a_release_with_an_outcome_beyond_four_bits_cannot_start(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tinysns.domain.writes.Outcome", IntEnum("Outcome", {"DONE": 1, "LIKED": 15}))
+    runpy.run_path(session_table.__file__)
+    monkeypatch.setattr("tinysns.domain.writes.Outcome", IntEnum("Outcome", {"DONE": 1, "LIKED": 16}))
+    with pytest.raises(OverflowError, match="LIKED: 16"):
+        runpy.run_path(session_table.__file__)

@@ -13,6 +13,8 @@ from tinysns.domain.writes import MAX_SESSIONS, SESSION_LIFETIME_ENTRIES, SESSIO
 
 _OUTCOME_BITS = 4
 _OUTCOME_MASK = (1 << _OUTCOME_BITS) - 1
+if max(Outcome) > _OUTCOME_MASK:  # checked at the import, because an error in `remember` would crash every member
+    raise OverflowError(f"{max(Outcome)!r} exceeds the {_OUTCOME_BITS} bits of a stored outcome; reuse a lower one")
 _ANSWER = struct.Struct("<Q")
 _OUTCOME_BYTES = frozenset(byte for byte in range(256) if byte & _OUTCOME_MASK in set(Outcome))
 
