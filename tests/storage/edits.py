@@ -1,7 +1,9 @@
-"""Change a database as an administrator, or a flipped bit, would."""
+"""Change a database as an administrator, a flipped bit or a later release would."""
 
 import sqlite3
 from contextlib import closing
+
+from tinysns.storage.integrity import expected_tables
 
 # For each table, a change of one row that stays valid, and that no later write of the tests undoes.
 EDITS = {
@@ -13,6 +15,21 @@ EDITS = {
     "deletions": "DELETE FROM deletions WHERE number = 1",
     "sessions": "UPDATE sessions SET owner = x'01' WHERE session = 1",
 }
+
+# An invented later release. Each table also gets the column names of all others, which can make a join ambiguous.
+_TABLES = expected_tables()
+_ALL_COLUMNS = {name for columns in _TABLES.values() for name in columns}
+LATER_SCHEMA = "".join(
+    f"ALTER TABLE {table} ADD COLUMN {column};"
+    for table, columns in _TABLES.items()
+    for column in (*sorted(_ALL_COLUMNS - columns.keys()), "later INTEGER NOT NULL DEFAULT -1")
+)
+LATER_SCHEMA += """
+CREATE TABLE likes(user TEXT NOT NULL, position INTEGER NOT NULL, PRIMARY KEY (user, position)) WITHOUT ROWID;
+CREATE INDEX liked ON likes(position);
+CREATE INDEX later_posts ON posts(later);
+INSERT INTO likes VALUES ('bob', 1);
+"""
 
 
 def edit(database, *statements):

@@ -19,6 +19,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from tests.storage.edits import LATER_SCHEMA
 from tests.storage.logs import CLUSTER, Log, entry, lose_first_page, stage
 from tinysns.cli.__main__ import main
 from tinysns.domain.writes import Command, Deletion, Login, Register
@@ -122,6 +123,12 @@ FLAWS = {
     "a position beyond the log": "UPDATE posts SET position = 1 << 60 WHERE text LIKE 'post 7 of bob%'",
     "an unknown outcome": "UPDATE sessions SET answers = x'0f00000000000000'",
     "a renamed column": "ALTER TABLE sessions RENAME answers TO answerz",
+    "a renamed last column": "ALTER TABLE sessions RENAME owner TO ownez",
+    "an invalid value next to later columns": f"{LATER_SCHEMA} UPDATE users SET since = -1 WHERE name = 'dee'",
+    "an added column without a default": """
+        DROP TABLE accounts;
+        CREATE TABLE accounts(name TEXT PRIMARY KEY, token_sha256 BLOB NOT NULL, later NOT NULL) WITHOUT ROWID
+    """,
     "an index that disagrees with its table": """
         DROP INDEX post_keys; CREATE INDEX post_keys ON posts(author, position) WHERE author != 'bob';
         PRAGMA writable_schema = ON;
@@ -155,8 +162,12 @@ def test_backups_restores_snapshots_and_starts_find_the_same_flaws(
 
 def test_what_an_operator_or_a_later_release_has_added_is_no_flaw(backup: Path) -> None:
     backup_file.unseal(backup)
-    edit(backup, "CREATE TABLE notes(x); CREATE INDEX mine ON posts(text); ALTER TABLE meta ADD COLUMN later TEXT")
+    edit(backup, "CREATE TABLE notes(x); CREATE INDEX mine ON posts(text); ALTER TABLE meta ADD COLUMN mine TEXT")
+    edit(backup, LATER_SCHEMA)
     assert backups.check(backup).posts == POSTS
+    salvaged, losses = backups.salvage(backup, backup.with_name("salvaged.db"))
+    assert (salvaged.posts, losses.incomplete_tables) == (POSTS, [])
+    restore_and_use(backup)
 
 
 def sns_backup(*words: object) -> tuple[int, str]:

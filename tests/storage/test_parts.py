@@ -1,19 +1,20 @@
 """Digests differ for every change that a client could notice, and for nothing else."""
 
 import hashlib
+import shutil
 import tracemalloc
-from contextlib import closing
+from contextlib import ExitStack, closing
 
 import pytest
 
 from tests.storage import releases
-from tests.storage.edits import edit, replace_in_page
-from tests.storage.logs import CLUSTER, entry, lose_first_page
+from tests.storage.edits import LATER_SCHEMA, edit, replace_in_page
+from tests.storage.logs import CLUSTER, Log, digest, entry, lose_first_page, stage
 from tinysns.domain import levels
 from tinysns.domain.comparison import MIN_SLICE_ROWS, Digest
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES, Command, Deletion, Follow, Login, Post, Register, Unfollow
-from tinysns.storage import parts
+from tinysns.storage import backups, parts
 from tinysns.storage.integrity import expected_tables
 from tinysns.storage.layout import database_in_force
 from tinysns.storage.parts import PARTS
@@ -52,6 +53,35 @@ def changed_by(change, database):
     change()
     after = read(database)
     return [name for name in after if after[name] != before[name]]
+
+
+def test_the_data_of_a_later_release_takes_every_write_and_compares_as_equal(database, tmp_path):
+    for copy in ("later", "receiver"):
+        shutil.copytree(tmp_path / "state", tmp_path / copy)
+    with closing(connect(database_in_force(tmp_path / "later"), read_only=False)) as connection:
+        connection.executescript(
+            LATER_SCHEMA + "".join(f"UPDATE {table} SET later = 7;" for table in expected_tables())
+        )
+    with ExitStack() as stack:
+        plain, later, receiver = (
+            stack.enter_context(closing(StateMachine.open(tmp_path / name, CLUSTER)))
+            for name in ("state", "later", "receiver")
+        )
+        for member in (plain, later):
+            log = Log(member, session=2)
+            log.login("dee"), log.follow("dee", "ann"), log.unfollow("bob", "ann")
+            log.do(Deletion("dee", log.post("dee", *["enough for a statement with many rows"] * 200)))
+            log.do(Register("dee", b"d" * 32)), log.do(Register("bob", b""))
+            member.apply([entry(index := log.machine.applied_index + 1, Command(1, 10, Login("ann")))], index)
+        receiver.install(stage(receiver, tmp_path / "snapshot.db", later.copy_to(tmp_path / "snapshot.db")))
+        for member in (later, receiver):
+            member.check()
+            assert (read(member.database(), rows=999), digest(member)) == (read(database, rows=999), digest(plain))
+    backups.make(tmp_path / "receiver", tmp_path / "backup.db", 0, 0)
+    with closing(connect(tmp_path / "backup.db", read_only=True)) as backup:
+        kept = {table: {*backup.execute(f"SELECT later FROM {table}")} for table in ("follows", "sessions")}
+        assert kept == {"follows": {(7,), (-1,)}, "sessions": {(-1,)}}, "new and replaced rows have the default"
+        assert backup.execute("SELECT * FROM likes").fetchall() == [("bob", 1)]
 
 
 def test_each_table_and_index_is_a_part():

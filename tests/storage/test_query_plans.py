@@ -3,8 +3,10 @@
 If you add a statement to the storage package, make `_use_everything` run it. The first test fails until you do.
 """
 
+import re
 import shutil
 import sqlite3
+from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -12,6 +14,7 @@ from unittest import mock
 
 import pytest
 
+from tests.storage.edits import LATER_SCHEMA
 from tests.storage.logs import CLUSTER, Log, item_entry, lose_first_page, stage
 from tests.storage.plans import Statement, growing_steps, not_run, recording, statements_of_triggers
 from tinysns.domain.writes import Deletion, Register
@@ -19,6 +22,7 @@ from tinysns.storage import backup_file, backups, pages, parts
 from tinysns.storage.database import remove_write_ahead_log
 from tinysns.storage.entries import Item
 from tinysns.storage.lookups import Lookups
+from tinysns.storage.schema import connect_empty
 from tinysns.storage.state import StateMachine
 
 READS_ALL = {  # function: why it may
@@ -144,6 +148,21 @@ def test_no_statement_reads_a_whole_table_without_a_reason(statements: list[Stat
     assert growing == set()
 
 
+def test_each_statement_means_the_same_with_the_columns_of_a_later_release(statements: list[Statement]) -> None:
+    def columns_read(database: sqlite3.Connection, sql: str) -> set[tuple[str, str]]:
+        found = set()
+        database.set_authorizer(lambda _, table, column, *__: found.add((table, column)) or sqlite3.SQLITE_OK)
+        database.execute(f"EXPLAIN {sql}", [1] * sql.replace("'?'", "").count("?") or defaultdict(int))
+        return found
+
+    with closing(connect_empty()) as now, closing(connect_empty()) as later:
+        later.executescript(LATER_SCHEMA)
+        for database in (now, later):
+            database.create_function("are_answers", 1, bool)
+        for sql in {one.sql for one in statements if re.match(r"\s*(SELECT|INSERT|UPDATE|DELETE)", one.sql)}:
+            assert columns_read(later, sql) == columns_read(now, sql), sql
+
+
 def test_each_exception_is_needed(statements: list[Statement]) -> None:
     used = {key for one in statements for step in one.growing_steps for key in _exceptions(one, step)}
     assert used == {*READS_ALL, *READS_A_RANGE}
@@ -152,7 +171,9 @@ def test_each_exception_is_needed(statements: list[Statement]) -> None:
 def test_no_search_for_a_follow_reads_texts(statements: list[Statement], database: sqlite3.Connection) -> None:
     """A search in the table reads the long texts that it passes, whoever has written them."""
     parameters = dict.fromkeys(("user", "low", "high", "limit"), 1)
-    for sql in {one.sql for one in statements if "author = target" in one.sql}:
+    queries = {one.sql for one in statements if "author = follows.target" in one.sql}
+    assert queries
+    for sql in queries:
         steps = [row[3] for row in database.execute(f"EXPLAIN QUERY PLAN {sql}", parameters if ":user" in sql else [1])]
         searches = [step for step in steps if " posts " in step and "position=?" not in step]
         assert searches

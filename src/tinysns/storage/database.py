@@ -51,15 +51,16 @@ _SWEPT_ROWS_PER_POST = 8
 _SWEEP_STEP_ROWS = 128
 _SWEEP_SECONDS = 0.02
 
-_TOKEN = "SELECT coalesce(token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
+_TOKEN = "SELECT coalesce(accounts.token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
 _LAST_FOLLOW = "SELECT since, until FROM follows WHERE user = ? AND target = ? ORDER BY since DESC LIMIT 1"
 
 MAX_KEPT_DELETIONS = 10_000  # a timeline that resumes does not learn of older ones
 
+_POSTS = "posts(author, position, time_unix_ns, text)"
 _POSTS_PER_STATEMENT = 128
 # Without OR FAIL, SQLite copies each page that the statement changes to a temporary file, to be able to undo it.
 # A failed commit ends the process anyway.
-_INSERT_MANY = "INSERT OR FAIL INTO posts VALUES " + ", ".join(["(?, ?, ?, ?)"] * _POSTS_PER_STATEMENT)
+_INSERT_MANY = f"INSERT OR FAIL INTO {_POSTS} VALUES " + ", ".join(["(?, ?, ?, ?)"] * _POSTS_PER_STATEMENT)
 
 
 class Database:
@@ -125,8 +126,10 @@ class Database:
     def commit(self, ledger: Ledger, changes: Changes, applied_index: int) -> None:
         """Write the changes of the ledger, and commit the transaction."""
         database = self.writer
-        database.executemany("INSERT INTO users VALUES (?, ?)", changes.users)
-        database.executemany(f"INSERT INTO follows VALUES (?, ?, ?, {FOREVER})", changes.begun)
+        database.executemany("INSERT INTO users(name, since) VALUES (?, ?)", changes.users)
+        database.executemany(
+            f"INSERT INTO follows(user, target, since, until) VALUES (?, ?, ?, {FOREVER})", changes.begun
+        )
         database.executemany("UPDATE follows SET until = ? WHERE user = ? AND target = ? AND since = ?", changes.ended)
         _insert_posts(database, changes.posts)
         _delete_posts(database, changes.deleted)
@@ -136,7 +139,7 @@ class Database:
             _write_tokens(database, changes.tokens)
         sessions = ledger.sessions
         database.executemany(
-            "INSERT OR REPLACE INTO sessions VALUES (?, ?, ?, ?, ?)",
+            "INSERT OR REPLACE INTO sessions(session, last, used_index, answers, owner) VALUES (?, ?, ?, ?, ?)",
             [
                 (signed(session), record.last, record.used_index, record.answers, record.owner)
                 for session in changes.sessions
@@ -244,7 +247,9 @@ def translate_locks(path: Path) -> Iterator[None]:
 def _delete_posts(database: sqlite3.Connection, deleted: Sequence[tuple[int, str, int]]) -> None:
     for entry_index, author, position in deleted:
         if database.execute("DELETE FROM posts WHERE author = ? AND position = ?", (author, position)).rowcount:
-            row = database.execute("INSERT INTO deletions VALUES (NULL, ?, ?, ?)", (entry_index, author, position))
+            row = database.execute(
+                "INSERT INTO deletions(entry, author, position) VALUES (?, ?, ?)", (entry_index, author, position)
+            )
             database.execute("DELETE FROM deletions WHERE number <= ? - ?", (row.lastrowid, MAX_KEPT_DELETIONS))
 
 
@@ -254,12 +259,12 @@ def _insert_posts(database: sqlite3.Connection, posts: Sequence[tuple[str, int, 
     for first in range(0, whole, _POSTS_PER_STATEMENT):
         rows = posts[first : first + _POSTS_PER_STATEMENT]
         database.execute(_INSERT_MANY, tuple(chain.from_iterable(rows)))
-    database.executemany("INSERT INTO posts VALUES (?, ?, ?, ?)", posts[whole:])
+    database.executemany(f"INSERT INTO {_POSTS} VALUES (?, ?, ?, ?)", posts[whole:])
 
 
 def _write_tokens(database: sqlite3.Connection, tokens: Mapping[str, bytes]) -> None:
     """Store the hash of each name's token. An empty hash ends the registration."""
     registered = [(name, sha256) for name, sha256 in tokens.items() if sha256]
     released = [(name,) for name, sha256 in tokens.items() if not sha256]
-    database.executemany("INSERT OR REPLACE INTO accounts VALUES (?, ?)", registered)
+    database.executemany("INSERT OR REPLACE INTO accounts(name, token_sha256) VALUES (?, ?)", registered)
     database.executemany("DELETE FROM accounts WHERE name = ?", released)

@@ -25,6 +25,9 @@ from tinysns.storage.sessions import are_answers
 # What the first schema already had. `complete_schema` adds the rest.
 _FIRST_COLUMNS = {"meta": 4, "users": 2, "follows": 4, "posts": 4, "sessions": 4}
 _FIRST_INDEX = "followers"
+_ADDED_REQUIRED_COLUMNS = """
+SELECT name FROM pragma_table_info(?) WHERE cid >= ? AND (pk OR ("notnull" AND dflt_value IS NULL))
+"""
 _POSITIONS = ("position", "since", "gone_position", "mark_position", "swept_position")
 _LOG_INDEXES = ("applied_index", "installed_index", "forgotten_index", "used_index", "entry")
 _CODES_OF_WRONG_CONTENT = (sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CONSTRAINT, sqlite3.SQLITE_MISMATCH)
@@ -93,8 +96,10 @@ def _flaw_of_schema(database: sqlite3.Connection) -> str:
         has_wrong_case = any(name not in expected and name.lower() in expected for name, _ in found)
         if table == "meta":  # releases have added further columns in different orders, and statements name them
             found = found[:required]
-        if has_wrong_case or len(found) < required or found != wanted[: len(found)]:
+        if has_wrong_case or len(found) < required or found[: len(wanted)] != wanted[: len(found)]:
             return f"the table {table} has wrong columns"
+        if table != "meta" and database.execute(_ADDED_REQUIRED_COLUMNS, (table, len(wanted))).fetchall():
+            return f"the table {table} has an unknown column that each new row needs"
     return ""
 
 

@@ -69,15 +69,18 @@ _ANY_DELETION = "SELECT 1 FROM deletions WHERE entry >= :entry AND entry <= :las
 # One look-up for each author that the user has ever followed. The deletions of other authors cost nothing.
 _DELETIONS = """
 SELECT entry, position, author
-FROM (SELECT DISTINCT target AS followed FROM follows WHERE user = :user)
+FROM (SELECT DISTINCT target AS followed FROM follows WHERE user = :user) AS ever
 CROSS JOIN deletions INDEXED BY deleted_by_author
-WHERE author = followed AND (entry, position) > (:entry, :position) AND entry <= :last AND position < (
-  SELECT until FROM follows WHERE user = :user AND target = author AND since < position ORDER BY since DESC LIMIT 1
+WHERE author = ever.followed AND (entry, position) > (:entry, :position) AND entry <= :last AND position < (
+  SELECT until FROM follows WHERE user = :user AND target = deletions.author AND since < deletions.position
+  ORDER BY since DESC LIMIT 1
 ) ORDER BY entry, position LIMIT :limit
 """
 _SPANS = f"""
 SELECT target, since, until FROM follows WHERE user = ? AND (
-  until = {FOREVER} OR EXISTS (SELECT 1 FROM posts WHERE author = target AND position > since AND position < until)
+  until = {FOREVER} OR EXISTS (
+    SELECT 1 FROM posts WHERE author = follows.target AND position > follows.since AND position < follows.until
+  )
 ) ORDER BY target, since
 """
 # A digest reads the whole state, and any client can request one. After so many rows it releases the GIL. Otherwise, the

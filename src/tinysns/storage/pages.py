@@ -39,14 +39,15 @@ SELECT author, position
 FROM (
   SELECT target, since, until, (
     SELECT position FROM posts
-    WHERE author = target AND position > max(since, :low) AND position < min(until, :high)
+    WHERE author = follows.target AND position > max(follows.since, :low) AND position < min(follows.until, :high)
     ORDER BY position {order} LIMIT 1
   ) AS nearest
   FROM follows INDEXED BY followed
   WHERE user = :user AND until > :low AND since < :high
   ORDER BY nearest {order} NULLS LAST LIMIT :limit
-) CROSS JOIN posts
-WHERE nearest IS NOT NULL AND author = target AND position > max(since, :low) AND position < min(until, :high)
+) AS near CROSS JOIN posts
+WHERE near.nearest IS NOT NULL
+  AND author = near.target AND position > max(near.since, :low) AND position < min(near.until, :high)
 ORDER BY position {order} LIMIT :limit
 """
 _NEXT_POSITIONS = _POSITIONS.format(order="ASC")
@@ -66,10 +67,11 @@ _OLDEST_POSITION = f"SELECT coalesce(min(position), 0) FROM ({_PREVIOUS_POSITION
 _FARTHEST_FORWARDS = f"""
 SELECT count(*), max(position)
 FROM (
-  SELECT position FROM follows INDEXED BY followed CROSS JOIN posts
-  WHERE user = :user AND until > :low AND since < :high AND until < {FOREVER}
-    AND author = target AND position > max(since, :low) AND position < min(until, :high)
-  ORDER BY until LIMIT :limit
+  SELECT posts.position FROM follows INDEXED BY followed CROSS JOIN posts
+  WHERE follows.user = :user AND follows.until > :low AND follows.since < :high AND follows.until < {FOREVER}
+    AND posts.author = follows.target
+    AND posts.position > max(follows.since, :low) AND posts.position < min(follows.until, :high)
+  ORDER BY follows.until LIMIT :limit
 )
 """
 _FARTHEST_BACKWARDS = f"""
@@ -77,7 +79,7 @@ SELECT count(*), min(nearest)
 FROM (
   SELECT (
     SELECT position FROM posts
-    WHERE author = target AND position > max(since, :low) AND position < min(until, :high)
+    WHERE author = follows.target AND position > max(follows.since, :low) AND position < min(follows.until, :high)
     ORDER BY position DESC LIMIT 1
   ) AS nearest
   FROM follows INDEXED BY followed
@@ -99,7 +101,7 @@ SELECT position, author, time_unix_ns, text FROM (VALUES {", ".join(["(?, ?)"] *
 WHERE position = CAST(column1 AS INTEGER) AND author = column2 AND +position > ?
 """
 _COUNT_FOLLOWS = "SELECT count(*) FROM (SELECT 1 FROM follows INDEXED BY followed WHERE user = ? AND until > ? LIMIT ?)"
-_TOKEN = "SELECT coalesce(token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
+_TOKEN = "SELECT coalesce(accounts.token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
 
 
 class _Parameters(TypedDict):

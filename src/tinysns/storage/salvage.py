@@ -37,7 +37,7 @@ SELECT max(coalesce((SELECT max(since) FROM users), 0), coalesce((SELECT max(pos
   coalesce((SELECT max(CASE until WHEN {FOREVER} THEN since ELSE max(since, until) END) FROM follows), 0))
 """
 _REBUILD_USERS = """
-INSERT OR IGNORE INTO users SELECT name, min(position) FROM (
+INSERT OR IGNORE INTO users(name, since) SELECT name, min(position) FROM (
   SELECT author AS name, position FROM posts
   UNION ALL SELECT user, since FROM follows UNION ALL SELECT target, since FROM follows
 ) WHERE name NOT IN (SELECT name FROM users) GROUP BY name

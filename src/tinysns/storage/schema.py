@@ -1,4 +1,8 @@
-"""The tables of the state, and how to open its file. The sqlite3 shell can read them for debugging."""
+"""The tables of the state, and how to open its file. The sqlite3 shell can read them for debugging.
+
+A later release can add columns, tables and indexes, and then be rolled back to this one. Statements therefore name the
+columns that they insert or select, and with two tables, the table of each column that the other one could also get.
+"""
 
 import sqlite3
 from pathlib import Path
