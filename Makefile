@@ -117,7 +117,7 @@ deploy-profile: setup  ## deploy, and show which tasks took longest
 test-local: setup-test  ## run the tests of all tiers that need no lab
 	scripts/run_tests local
 
-test-long-local: setup-test  ## run the long tests on local processes, and 1,800 simulated clusters
+test-long-local: setup-test  ## run the long tests on local processes, fresh seeds, and 1,800 simulated clusters
 test-long-install: setup-test  ## run the long tests that install packages: wheels, images, a bare system, the docs' commands
 test-long-laptop: setup-test  ## run the README's commands on a user's machine
 test-long-pythons: setup-test  ## run short tests with the Pythons that .ci/run skips, and the library's with eager tasks
@@ -135,7 +135,7 @@ sim:  ## simulate consensus with seeded faults in virtual time (SEEDS=0..2000)
 
 fuzz: export FUZZ ?= 60
 fuzz: setup-test  ## send random input to every method of every port (FUZZ=60 times as much as .ci/run)
-	$(VENV)/pytest -q --timeout=0 tests/integration/test_fuzz.py
+	$(VENV)/pytest -q --timeout=0 --hypothesis-seed=$$((RANDOM << 15 | RANDOM)) tests/integration/test_fuzz.py
 
 mutants:  ## plant small bugs in chaos/checks/, and list those that its quick tests miss (FILES=delivery.py)
 	@scripts/setup mutants

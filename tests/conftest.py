@@ -7,10 +7,9 @@ import os
 import signal
 from collections.abc import Generator
 
-import hypothesis
 import pytest
 
-pytest_plugins = ("tests.grpc_shutdown", "tests.progress", "tests.tiers")
+pytest_plugins = ("tests.grpc_shutdown", "tests.progress", "tests.seeds", "tests.tiers")
 pytest.register_assert_rewrite("tests.lab.service")  # its failures then show which posts differ
 
 
@@ -25,12 +24,6 @@ os.environ.pop("PYTHONUNBUFFERED", None)  # many containers set it, and it hides
 
 # As in a terminal. A shell's background jobs ignore SIGINT, and so would every process that tests start and interrupt.
 signal.signal(signal.SIGINT, signal.default_int_handler)
-
-# A busy machine can miss any deadline. With CI=true, Hypothesis also draws the same examples each time.
-hypothesis.settings.register_profile(
-    "patient", hypothesis.settings(), deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
-)
-hypothesis.settings.load_profile("patient")
 
 
 def pytest_collection_finish() -> None:

@@ -1,8 +1,8 @@
 """A user without root, who starts with a copy of the checkout in an empty home folder, and pastes commands."""
 
 import os
-import random
 import re
+import secrets
 import shutil
 import signal
 import subprocess
@@ -46,7 +46,7 @@ class Newcomer:
     def __init__(self, home: Path) -> None:
         self.home, self.checkout = home, home / "tinysns"
         self.prelude, self.replacements = "", dict[str, str]()
-        self._user = random.randrange(50_000, 60_000) if os.getuid() == 0 else None
+        self._user = 50_000 + secrets.randbelow(10_000) if os.getuid() == 0 else None
         self._environment = {name: value for name, value in os.environ.items() if not _OWN_SETTINGS.match(name)}
         folders = [folder for folder in os.get_exec_path() if Path(folder) != Path(sys.executable).parent]
         self._environment |= {"HOME": str(home), "PATH": os.pathsep.join(folders)}

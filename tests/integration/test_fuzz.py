@@ -54,6 +54,7 @@ async def methods_to_try(port: Callable[[], grpc.aio.Channel]) -> list[str]:
     return [*served, next(method for method in METHODS if method not in served)]
 
 
+@pytest.mark.hypothesis  # the plugin marks only tests that are themselves decorated with `given`
 def test_random_messages_cause_no_crash_and_no_memory_growth(service: LocalCluster) -> None:
     """They come from clients, and from a caller with a master's certificate."""
     with asyncio.Runner() as runner:
