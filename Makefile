@@ -29,10 +29,10 @@ export HOME := $(CURDIR)/build/home
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all play web demo demo-three test test-long test-local test-quick sim fuzz mutants setup setup-chaos \
-  setup-lab setup-test lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation figures bench \
-  bench-loopback bench-mix bench-crowd bench-scale bench-slow bench-peers setup-peers test-old-hosts animation lint \
-  format clean $(LONG_PARTS)
+.PHONY: help help-all play web demo demo-three test test-ci test-long test-local test-quick sim fuzz mutants setup \
+  setup-chaos setup-lab setup-test lock release wheel wire lab deploy deploy-profile chaos chaos-hour evaluation \
+  figures bench bench-loopback bench-mix bench-crowd bench-scale bench-slow bench-peers setup-peers test-old-hosts \
+  animation lint format clean $(LONG_PARTS)
 
 ##@ Try it
 
@@ -74,7 +74,10 @@ test:  ## run the main tests, on any Linux and without root: also real kills, a 
 	@scripts/setup main
 	scripts/run_tests main
 
-test-long: setup-test  ## run the tests that `make test` and .ci/run skip; takes hours (Debian, root)
+test-ci:  ## run the merge gate, .ci/run: the linters and all tests but the long ones (Debian, root)
+	.ci/run
+
+test-long: setup-test  ## run the tests that `make test-ci` skips; takes hours (Debian, root)
 	scripts/run_tests long
 
 lint: setup-test  ## run all linters
