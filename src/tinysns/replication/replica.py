@@ -22,9 +22,9 @@ import raftnode
 
 from tinysns.domain import pace
 from tinysns.domain.events import Elected, FirstCommit
-from tinysns.domain.levels import ALL_NUMBERED, LevelTooLow
+from tinysns.domain.levels import check_level
 from tinysns.domain.problems import Code, Problem
-from tinysns.domain.writes import Answer, Command, Deletion, Effect, Post, stand_in
+from tinysns.domain.writes import Answer, Command, Effect, Post, stand_in
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
 from tinysns.replication.comparer import Comparer
@@ -121,9 +121,7 @@ class Replica:
     def submit(self, command: Command) -> "asyncio.Future[Answer]":
         if refusal := self.problem:
             raise NotServing(refusal)
-        if (command.key_session or isinstance(command.write, Deletion)) and self.level < ALL_NUMBERED:
-            remedy = "send the keyed command by itself" if command.key_session else "call DeletePost"
-            raise LevelTooLow(f"this write needs level {ALL_NUMBERED}, but the cluster has {self.level}; {remedy}")
+        check_level(command, self.level)
         name = command.session, command.number
         if name not in self._pending:
             is_post = isinstance(command.write, Post)

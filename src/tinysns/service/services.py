@@ -8,7 +8,8 @@ from tinysns.runtime.tasks import Tasks
 from tinysns.service import v1
 from tinysns.service.counters import Counters
 from tinysns.service.course_backend import LocalService
-from tinysns.service.reads.queries import Queries
+from tinysns.service.reads.queries import NewRunner, Queries
+from tinysns.service.reads.query_runner import QueryRunner
 from tinysns.service.timelines.feed import Timelines
 from tinysns.service.timelines.hub import Hub
 from tinysns.service.unary_writes import UnaryWrites
@@ -16,13 +17,22 @@ from tinysns.storage.lookups import Lookups
 
 
 class Services:
-    """All interfaces for clients. They are added to `server`, which must not have started."""
+    """All interfaces for clients. They are added to `server`, which must not have started.
+
+    The queries of `new_runner` are the only work of tinysns.v1.Sns that depends on threads or on the real time.
+    """
 
     def __init__(
-        self, server: Handlers, submitter: Submitter, lookups: Lookups, tasks: Tasks, settings: ServingSettings
+        self,
+        server: Handlers,
+        submitter: Submitter,
+        lookups: Lookups,
+        tasks: Tasks,
+        settings: ServingSettings,
+        new_runner: NewRunner = QueryRunner,
     ) -> None:
         self.hub, self.counters = Hub(tasks), Counters()
-        self.reads = Queries(lookups, submitter, self.counters)
+        self.reads = Queries(lookups, submitter, self.counters, new_runner)
         submitter.add_listener(self.hub)
         timelines = self.timelines = Timelines(self.hub, self.reads, self.counters)
         v1.SnsService(submitter, timelines, settings.hold_seconds).add_to(server)

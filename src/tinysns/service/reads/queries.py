@@ -7,7 +7,7 @@ The queries of calls wait in one limiter for each lane (runtime/limiter.py). Tim
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Concatenate, ParamSpec, TypeAlias, TypeVar
 
 from google.protobuf.message import Message
 
@@ -23,6 +23,7 @@ from tinysns.wire.v1 import sns_pb2
 
 P = ParamSpec("P")
 T = TypeVar("T")
+NewRunner: TypeAlias = Callable[[Lookups, Submitter, Callable[[], float]], QueryRunner]
 
 # Users in one piece. While a piece is serialised, no other thread runs.
 _PIECE_USERS = 5_000
@@ -36,14 +37,16 @@ def in_pieces(make: Callable[[Sequence[T]], Message], items: Sequence[T]) -> byt
 
 
 class Queries:
-    """The methods of storage.lookups.Lookups, for coroutines."""
+    """The methods of storage.lookups.Lookups, for coroutines. `new_runner`: decides on their threads and clocks."""
 
-    def __init__(self, lookups: Lookups, submitter: Submitter, counters: Counters) -> None:
+    def __init__(
+        self, lookups: Lookups, submitter: Submitter, counters: Counters, new_runner: NewRunner = QueryRunner
+    ) -> None:
         self._lookups = lookups
         self._submitter = submitter
         self._counters = counters
         self.load = Load(counters.saturation.note_queued_reads)
-        self._runner = QueryRunner(lookups, submitter, self.load.max_rest_seconds)
+        self._runner = new_runner(lookups, submitter, self.load.max_rest_seconds)
         self._limiters = {lane: self.load.new_limiter(lane) for lane in Lane}
         self._users = SingleFlight(lambda: self.run(_serialised_users))
 

@@ -61,8 +61,9 @@ class Audience:
     """The followed authors of all users with open timelines."""
 
     def __init__(self) -> None:
-        self._by_author: dict[str, set[Following]] = {}
-        self._not_indexed: set[Following] = set()
+        # No sets: their order follows from memory addresses, so a seeded run would not repeat.
+        self._by_author: dict[str, dict[Following, None]] = {}
+        self._not_indexed: dict[Following, None] = {}
         self._in_use = WeakValueDictionary[str, Followings]()  # results of `of`, until any audience changes
 
     def of(self, author: str) -> Followings | None:
@@ -86,16 +87,16 @@ class Audience:
         following.authors = authors = follows.authors
         following.spans = follows.spans
         if len(authors) > MAX_INDEXED:
-            self._not_indexed.add(following)
+            self._not_indexed[following] = None
         else:
             for author in authors:
-                self._by_author.setdefault(author, set()).add(following)
+                self._by_author.setdefault(author, {})[following] = None
 
     def forget(self, following: Following) -> None:
         """Remove a user whose last timeline has closed."""
         self._in_use.clear()
         if following in self._not_indexed:
-            self._not_indexed.remove(following)
+            del self._not_indexed[following]
         else:
             self._leave_index(following)
 
@@ -111,10 +112,10 @@ class Audience:
                 if following.spans is not None:
                     following.spans.setdefault(author, []).append(effect.answer.position)
                 if following not in self._not_indexed:
-                    self._by_author.setdefault(author, set()).add(following)
+                    self._by_author.setdefault(author, {})[following] = None
                     if len(following.authors) > MAX_INDEXED:
                         self._leave_index(following)
-                        self._not_indexed.add(following)
+                        self._not_indexed[following] = None
             case Unfollow(_, author) if following.spans is not None:
                 following.spans[author].append(effect.answer.position)
             case Unfollow(_, author):
@@ -127,6 +128,6 @@ class Audience:
 
     def _discard(self, author: str, following: Following) -> None:
         if followers := self._by_author.get(author):
-            followers.discard(following)
+            followers.pop(following, None)
             if not followers:
                 del self._by_author[author]

@@ -15,6 +15,7 @@ from collections import deque
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from itertools import islice
+from typing import TypeAlias
 
 from tinysns.service.timelines import message_size
 from tinysns.service.timelines.audience import Follower, Followings
@@ -26,6 +27,9 @@ from tinysns.service.timelines.subscription import Subscription
 OFFERS_PER_TURN = 1_000  # about a millisecond
 # A turn makes at least this share of the waiting offers. So turns grow under a lasting overload, and slow the writers.
 _TURN_SHARE = 1 / 32
+
+Group: TypeAlias = dict[Subscription, None]
+"""The subscriptions of one follower, in the order of their opening."""
 
 
 @dataclass(slots=True)
@@ -39,7 +43,7 @@ class _HandOut:
 class FanOut:
     """The waiting hand-outs. The budget counts each of them as if its audience had queued it."""
 
-    def __init__(self, subscriptions: Mapping[Follower, set[Subscription]], budget: Budget) -> None:
+    def __init__(self, subscriptions: Mapping[Follower, Group], budget: Budget) -> None:
         self._subscriptions = subscriptions
         self._budget = budget
         self._waiting = deque[_HandOut]()
@@ -92,7 +96,7 @@ class FanOut:
             else:
                 is_concerned = following.has_followed(first.author, first.position)
             if is_concerned:
-                yield from [*self._subscriptions.get(following.follower, ())]  # the set can change between two turns
+                yield from [*self._subscriptions.get(following.follower, ())]  # it can change between two turns
 
     def _release(self, hand_out: _HandOut) -> None:
         self.waiting_offers -= len(hand_out.audience)

@@ -23,7 +23,7 @@ from tinysns.service.timelines import message_size
 from tinysns.service.timelines.audience import Audience, Follower, Following, Followings, Follows
 from tinysns.service.timelines.batches import Deleted, Item, split
 from tinysns.service.timelines.budget import Budget, counted_bytes
-from tinysns.service.timelines.fan_out import FanOut
+from tinysns.service.timelines.fan_out import FanOut, Group
 from tinysns.service.timelines.news import Delivery, whole_index_before
 from tinysns.service.timelines.subscription import Subscription
 from tinysns.storage.lookups import StoredDeletion, StoredPost
@@ -47,13 +47,13 @@ class Hub:
         self.index = 0
         """The hub has received all effects up to this log index; 0 before the first."""
         self.budget = Budget()
-        self._by_follower: dict[Follower, set[Subscription]] = {}
+        self._by_follower: dict[Follower, Group] = {}
         self._audience = Audience()
         self._fan_out = FanOut(self._by_follower, self.budget)
         self._tasks = tasks
         self._is_taking_turns = False
         self._activities = set[Activity]()
-        self._refusals: set[Callable[[NotServing], None]] = set()
+        self._refusals: dict[Callable[[NotServing], None], None] = {}
 
     # -- methods of Listener -------------------------------------------------------------------------------------------
 
@@ -92,10 +92,10 @@ class Hub:
     def open(self, user: str, wants_deletions: bool, on_news: Callable[[], None]) -> Subscription:
         """Subscribe to the items for this user. Pass the result to `close` in the end."""
         follower = Follower(user, wants_deletions)
-        others = self._by_follower.setdefault(follower, set())
+        others = self._by_follower.setdefault(follower, {})
         following = next(iter(others)).following if others else Following(follower)
         subscription = Subscription(following, self.budget, on_news)
-        others.add(subscription)
+        others[subscription] = None
         return subscription
 
     def close(self, subscription: Subscription) -> None:
@@ -103,7 +103,7 @@ class Hub:
         subscription.drop()
         following = subscription.following
         subscriptions = self._by_follower[following.follower]
-        subscriptions.discard(subscription)
+        subscriptions.pop(subscription, None)
         if not subscriptions:
             del self._by_follower[following.follower]
             self._audience.forget(following)
@@ -141,11 +141,11 @@ class Hub:
     @contextmanager
     def refusal(self, on_refusal: Callable[[NotServing], None]) -> Iterator[None]:
         """Call `on_refusal` if this master stops serving during the block."""
-        self._refusals.add(on_refusal)
+        self._refusals[on_refusal] = None
         try:
             yield
         finally:
-            self._refusals.discard(on_refusal)
+            self._refusals.pop(on_refusal, None)
 
     def has_subscriber(self, user: str) -> bool:
         """Return whether this user has an open subscription."""
@@ -212,7 +212,7 @@ class Hub:
                 return
             subscription.drop()
 
-    def _groups_of(self, user: str) -> list[set[Subscription]]:
+    def _groups_of(self, user: str) -> list[Group]:
         """Return the user's subscriptions, in groups that share a Following."""
         followers = (Follower(user, wants_deletions) for wants_deletions in (False, True))
         return [self._by_follower[follower] for follower in followers if follower in self._by_follower]
