@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner, Result
 
+from tests.cli.reporting import ReportingCluster
 from tests.client.double import Service
 from tinysns.cli import client_config
 from tinysns.cli.__main__ import main
@@ -17,7 +18,7 @@ Sns = Callable[..., Result]
 
 @pytest.fixture
 def service(monkeypatch: pytest.MonkeyPatch) -> Iterator[Service]:
-    running = Service()
+    running = Service(ReportingCluster)
     monkeypatch.setenv("SNS_ROUTERS", ",".join(running.cluster.router_addresses))
     yield running
     running.stop()

@@ -109,7 +109,7 @@ def test_interrupt_ends_waiting_for_an_answer(service: Service, bob: Callable[[]
     terminal = bob()
     terminal.type("list\r")
     terminal.sees("All users: ")  # a notice names the oldest wait, which could be the first refresh of the names
-    service.cluster.faults = {"lose the command": 1.0}  # and answer all else that the shell asks for
+    service.cluster.faults = {"be full": 1.0}  # and answer all else that the shell asks for
     terminal.type("follow ann\r")
     terminal.sees(": a write waits;")
     terminal.interrupt()

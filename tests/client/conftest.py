@@ -1,4 +1,4 @@
-"""A double of the service, and a client of it.
+"""A cluster in the process of the test (double.py), and a client of it.
 
 Tests run in virtual time, with the client's real durations. The marker `real_grpc` is for what only real gRPC and a
 real clock can show: closing, forks, threads and slow lines. Those clients have long deadlines, for a busy machine.

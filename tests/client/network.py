@@ -1,6 +1,6 @@
 """The servers and channels of `grpc.aio` in memory, for tests in virtual time. test_network.py compares both.
 
-A connection delays each message, and keeps their order. It has no TLS, no limits and no keepalive.
+A connection delays each message, and keeps their order. It has no encryption, no limits and no keepalive.
 Only servers wait for their reader: a write of a client never blocks.
 """
 
@@ -34,6 +34,8 @@ class Network:
         """returns the delay of the next message"""
         self.silent = set[str]()
         """addresses that do not answer a request to connect"""
+        self.has_tls = False
+        """whether servers see their connections as encrypted, so that they accept tokens"""
         self.servers: dict[str, _Server] = {}
 
     def server(self, interceptors: Sequence[grpc.aio.ServerInterceptor] = (), **_: object) -> "_Server":
@@ -102,7 +104,7 @@ class _Connection:
 
 class _Server:
     def __init__(self, network: Network, interceptors: Sequence[grpc.aio.ServerInterceptor]) -> None:
-        self._network, self._interceptors, self._address = network, interceptors, ""
+        self.network, self._interceptors, self._address = network, interceptors, ""
         self._generic: list[grpc.GenericRpcHandler] = []
         self._registered: dict[str, grpc.RpcMethodHandler] = {}
         self.connections: dict[_Connection, None] = {}
@@ -118,10 +120,10 @@ class _Server:
         return int(address.rpartition(":")[2])
 
     async def start(self) -> None:
-        self._network.servers[self._address] = self
+        self.network.servers[self._address] = self
 
     async def stop(self, _grace_seconds: float | None) -> None:
-        self._network.servers.pop(self._address, None)
+        self.network.servers.pop(self._address, None)
         tasks = [context.task for connection in self.connections for context in connection.contexts]
         for connection in [*self.connections]:
             connection.end_by_server()
@@ -167,6 +169,9 @@ class _Context:
         self._connection.down.send(self._call.answers.put_nowait, data)
         await asyncio.sleep(0)
 
+    async def send_initial_metadata(self, _metadata: Sequence[Any]) -> None:
+        return
+
     async def abort(self, code: StatusCode, details: str = "", trailing_metadata: Sequence[Any] = ()) -> None:
         self._end(Status(code, details, trailing_metadata))
         raise grpc.aio.AbortError
@@ -187,7 +192,7 @@ class _Context:
         return self._call.metadata
 
     def auth_context(self) -> dict[str, object]:
-        return {}
+        return {"transport_security_type": [b"ssl"]} if self._connection.server.network.has_tls else {}
 
     def peer(self) -> str:
         return "ipv4:127.0.0.1:1"

@@ -7,7 +7,8 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 
 import pytest
 
-from tests.client.double import Cluster, Master
+from tests.client.double import Cluster
+from tests.client.masters import Master
 from tests.client.virtual_time import now, takes
 from tests.router.support import new_routing
 from tests.waiting import until

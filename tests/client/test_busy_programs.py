@@ -8,7 +8,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from tests.client.double import Cluster, Context, Master
+from tests.client.double import Cluster
+from tests.client.hanging import Context, Serve
+from tests.client.masters import Master
 from tests.client.virtual_time import takes
 from tinysns.client import Client, Limits
 from tinysns.client._links.watchdog import Watchdog
@@ -108,17 +110,14 @@ async def test_the_timeline_of_a_busy_program_leaves_a_master_that_hangs(cluster
             assert await timeline.get()
 
 
-async def test_a_program_that_is_paused_during_a_write_sends_it_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    serve = Master.Writes
-
-    async def pause_and_serve(master: Master, requests: object, context: Context) -> None:
+async def test_a_program_that_is_paused_during_a_write_sends_it_once(cluster: Cluster) -> None:
+    async def pause_and_serve(_master: Master, _context: Context, serve: Serve) -> None:
         asyncio.get_running_loop().pause(3600)
         await turns(ANSWER_TURNS)
-        await serve(master, requests, context)
+        await serve()
 
-    monkeypatch.setattr(Master, "Writes", pause_and_serve)
-    limits = Limits(deadline_seconds=math.inf)
-    async with Cluster() as cluster, Client(cluster.router_addresses, limits=limits) as client:
+    cluster.around["Writes"] = pause_and_serve
+    async with Client(cluster.router_addresses, limits=Limits(deadline_seconds=math.inf)) as client:
         await cluster.met_by(client)
         await client.session().login("ada")
         assert [master.streams for master in cluster.masters] == [1, 0, 0]

@@ -134,8 +134,8 @@ async def test_all_timelines_of_a_client_share_one_stream_and_its_heartbeats(clu
         for _ in range(20):
             batches = await stack.enter_async_context(aclosing(client.timeline_batches("ada", heartbeat_ms=1)))
             assert await anext(batches) == []
-        assert [len(master.beating) for master in cluster.masters] == [1, 0, 0]
-    await until(lambda: not cluster.leader.beating)
+        assert [len(master.services.timelines.beating) for master in cluster.masters] == [1, 0, 0]
+    await until(lambda: not cluster.leader.services.timelines.beating)
 
 
 async def test_an_idle_timeline_yields_empty_batches(cluster: Cluster, client: Client) -> None:

@@ -7,7 +7,8 @@ from typing import Any
 import grpc
 import pytest
 
-from tests.client.double import NOWHERE, Context, Process
+from tests.client.double import NOWHERE
+from tests.client.hanging import Context, Hanging
 from tests.client.virtual_time import VirtualLoop, in_memory
 from tests.router.support import free_address
 from tests.waiting import until
@@ -17,7 +18,7 @@ METHOD = "/grpc.health.v1.Health/Check"  # servers refuse methods that they do n
 STREAM = "/tinysns.v1.Sns/Writes"
 
 
-class Echo(Process):
+class Echo(Hanging):
     """Answers each message of a stream with itself, unless it is an order."""
 
     def __init__(self) -> None:

@@ -6,7 +6,9 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from tests.client.double import Cluster, Context, Master
+from tests.client.double import Cluster
+from tests.client.hanging import Context, Serve
+from tests.client.masters import Master
 from tests.client.virtual_time import takes
 from tests.waiting import until
 from tinysns.client import Client, Indefinite, Limits, Session, Unreachable
@@ -16,7 +18,6 @@ from tinysns.client._links.retry import Work
 from tinysns.client._writes.sender import Sender
 from tinysns.domain import pace
 from tinysns.domain.writes import Follow, Login, Post
-from tinysns.wire.v1.sns_pb2 import UserPage, UsersRequest
 
 MANY = 30
 
@@ -184,18 +185,18 @@ async def test_timelines_leave_a_cut_off_master_that_sends_heartbeats(
 
 
 async def test_a_timeline_leaves_a_deposed_leader_whose_earlier_answer_to_a_health_check_arrives_late(
-    monkeypatch: pytest.MonkeyPatch,
+    cluster: Cluster,
 ) -> None:
-    serve, is_delayed, arrives = Master.GetUsers, asyncio.Event(), asyncio.Event()
+    is_delayed, arrives = asyncio.Event(), asyncio.Event()
 
-    async def delay_answer(master: Master, request: UsersRequest, context: Context) -> UserPage:
-        answer = await serve(master, request, context)
+    async def delay_answer(_master: Master, _context: Context, serve: Serve) -> bytes:
+        answer = await serve()
         is_delayed.set()
         await arrives.wait()
         return answer
 
-    monkeypatch.setattr(Master, "GetUsers", delay_answer)
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
+    cluster.around["GetUsers"] = delay_answer
+    async with Client(cluster.router_addresses) as client:
         await cluster.met_by(client)
         cluster.write(Login("ada"), Login("bob"), Follow("bob", "ada"))
         async with client.timeline("bob") as timeline:
@@ -235,7 +236,7 @@ async def test_a_master_that_is_full_of_timelines_keeps_its_other_work(
     cluster: Cluster, client: Client, session: Session
 ) -> None:
     async with client.timeline("ada"):
-        cluster.leader.full = True
+        cluster.leader.be_full()
         await client.history("ada")
         await session.login("ada")
         assert (session.master, cluster.leader.shared_timelines) == (cluster.leader.address, 1)

@@ -9,14 +9,13 @@ from unittest import mock
 
 import pytest
 
-from tests.client.double import FULL_SECONDS, NOWHERE, Cluster
+from tests.client.double import NOWHERE, Cluster
 from tests.client.virtual_time import ROUND_TRIPS_SECONDS, Network, now, takes
 from tests.waiting import until
 from tinysns.client import Client, Definite, Limits, Reason, Session, Unreachable
 from tinysns.client._links import timing
 from tinysns.client._links.read_limit import MAX_READS
-from tinysns.runtime.limiter import Limiter
-from tinysns.service.reads.load import MAX_RUNNING
+from tinysns.service.reads.load import RETRY_SECONDS
 
 pytestmark = pytest.mark.usefixtures("session")
 
@@ -63,7 +62,7 @@ async def test_a_client_without_a_time_limit_repeats_a_refused_read(cluster: Clu
     async with Client(cluster.router_addresses, limits=Limits(deadline_seconds=math.inf)) as client:
         with cluster.shedding():
             reading = asyncio.ensure_future(READS[kind](client))
-            await asyncio.sleep(FULL_SECONDS / 2)
+            await asyncio.sleep(RETRY_SECONDS / 2)
         await reading
     shed = len(cluster.masters) if kind in WITH_DEADLINE else 1
     assert cluster.read_deadlines == [None] * (shed + 1)
@@ -146,7 +145,8 @@ async def test_clients_hold_an_overload_back_and_recover_from_it(
     capacity, latencies = 60, list[float]()
     for master in cluster.masters:
         master.read_seconds = len(cluster.masters) / capacity
-        master.limiter = Limiter(MAX_RUNNING, lambda: None) if masters_shed else None
+        if not masters_shed:
+            master.never_shed()
 
     async def read(client: Client) -> None:
         began = now()

@@ -7,7 +7,8 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
 
-from tests.client.double import Cluster, Master
+from tests.client.double import Cluster
+from tests.client.masters import Master
 from tests.client.network import Network
 from tests.client.virtual_time import takes
 from tests.waiting import until
@@ -231,7 +232,7 @@ async def test_many_timelines_that_open_before_the_second_link_is_ready_need_no_
 
 async def test_only_one_master_counts_a_client_that_has_timelines_on_several(cluster: Cluster) -> None:
     def counting() -> set[Master]:
-        return {master for master in cluster.masters if any(master.beating.values())}
+        return {master for master in cluster.masters if any(master.services.timelines.beating.values())}
 
     cluster.spread = cluster.masters
     async with following(cluster, 3 * pace.FEW_CLIENTS) as bob:

@@ -5,14 +5,16 @@ import asyncio
 import pytest
 from grpc import StatusCode
 
-from tests.client.double import Cluster, Context, Master
+from tests.client.double import Cluster
+from tests.client.hanging import Context, Serve
+from tests.client.masters import Master
 from tests.client.virtual_time import takes
 from tests.waiting import until
 from tinysns.client import Client, Indefinite, Limits, Session
 from tinysns.client._links import timing
 from tinysns.domain.writes import Login, Post
+from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import cancel
-from tinysns.wire.v1.sns_pb2 import DONE, Answer, Command
 
 
 async def test_writes_in_flight_when_their_session_expires_take_effect_once_and_in_order(
@@ -20,29 +22,28 @@ async def test_writes_in_flight_when_their_session_expires_take_effect_once_and_
 ) -> None:
     """The new session uses the same numbers, while answers for the old one still arrive."""
     texts = [str(n) for n in range(20)]
-    cluster.forgotten.update(cluster.model.sessions)
+    cluster.log.forget_sessions()
     await asyncio.gather(*(session.post("ada", text) for text in texts))
     assert cluster.posted == texts
 
 
 async def test_a_master_that_is_too_old_does_not_fail_a_write_that_may_have_taken_effect(
-    monkeypatch: pytest.MonkeyPatch,
+    cluster: Cluster, client: Client
 ) -> None:
-    faults, serve = ["lose the answer", "be too old"], Master.Writes
+    faults = ["lose the answer", "be too old"]
 
-    async def serve_with_next_fault(master: Master, requests: object, context: Context) -> None:
+    async def serve_with_next_fault(_: Master, context: Context, serve: Serve) -> None:
         fault = faults.pop(0) if faults else ""
         if fault == "be too old":
             await context.read()
             await context.abort(StatusCode.UNIMPLEMENTED, "Method not found!")
-        master.cluster.faults = {fault: 1.0}
-        await serve(master, requests, context)
+        cluster.faults = {fault: 1.0}
+        await serve()
 
-    monkeypatch.setattr(Master, "Writes", serve_with_next_fault)
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        cluster.write(Login("ada"))
-        await client.session().post("ada", "once")
-        assert (cluster.posted, faults) == (["once"], [])
+    cluster.around["Writes"] = serve_with_next_fault
+    cluster.write(Login("ada"))
+    await client.session().post("ada", "once")
+    assert (cluster.posted, faults) == (["once"], [])
 
 
 async def test_post_all_fails_indefinitely_if_posts_after_a_refused_one_took_effect(
@@ -79,7 +80,8 @@ async def test_abandoned_writes_are_not_sent_again_and_again_to_slow_masters(
     await asyncio.sleep(10 * timing.KEPT_WRITES_SECONDS)
     tries = sorted(item.tries for one in sessions for item in one._outbox._on_the_way.values())
     assert tries[:-1] == [1] * 9
-    assert tries[-1] <= len(cluster.masters) + 1
+    ended_streams = 10 * timing.KEPT_WRITES_SECONDS / ServingSettings().hold_seconds  # by their masters
+    assert tries[-1] <= len(cluster.masters) + ended_streams
 
     if end == "a caller comes":
         (stream,) = (one._sender._stream for one in sessions if one._sender.can_wait)
@@ -105,22 +107,13 @@ async def test_one_session_tries_for_all_while_the_masters_are_overloaded(
     await until(lambda: cluster.posted == ["abandoned"] * 10)
 
 
-async def test_an_abandoned_sign_up_is_completed(
-    cluster: Cluster, session: Session, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    applied, apply = list[Command](), cluster.model.apply
-
-    def note(command: Command) -> Answer:
-        applied.append(command)
-        return apply(command) if command.HasField("login") else Answer(number=command.number, outcome=DONE)
-
-    monkeypatch.setattr(cluster.model, "apply", note)
+async def test_an_abandoned_sign_up_is_completed(cluster: Cluster, session: Session) -> None:
     cluster.leader.takes_writes.clear()
     signing_up = asyncio.create_task(session.register("bob", "token", new=True))
     await until(lambda: session._outbox.on_the_way)
     await cancel(signing_up)
     cluster.leader.takes_writes.set()
-    await until(lambda: applied and applied[-1].HasField("register"))
+    await until(lambda: cluster.model.users.get("bob"))
 
 
 async def test_the_end_of_the_event_loop_sends_no_abandoned_write_again(cluster: Cluster) -> None:

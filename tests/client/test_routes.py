@@ -12,6 +12,7 @@ from tinysns.client import Client, Limits, Unreachable
 from tinysns.client._links import timing
 from tinysns.domain import pace
 from tinysns.domain.addresses import BadAddress
+from tinysns.domain.pace import ROUTER_HEARTBEAT_SECONDS
 
 IMPATIENT = Limits(connect_seconds=5.0)
 
@@ -91,11 +92,8 @@ async def test_a_router_to_which_no_master_reports_is_left() -> None:
         await cluster.met_by(client)
         cluster.routers[0].is_deserted = True
         cluster.elect()
-        with takes(timing.LEADERLESS_SECONDS, timing.LEADERLESS_SECONDS + 1):
-            while client.route.term != 2:
-                await asyncio.sleep(1)
-                cluster.tell_routers()  # as its heartbeat
-                await asyncio.sleep(0.002)
+        with takes(timing.LEADERLESS_SECONDS, timing.LEADERLESS_SECONDS + ROUTER_HEARTBEAT_SECONDS):
+            await until(lambda: client.route.term == 2)
 
 
 async def test_a_new_client_does_not_wait_at_a_router_that_knows_no_leader() -> None:

@@ -8,15 +8,16 @@ from unittest import mock
 import pytest
 import uvloop
 
-from tests.client.double import FULL_SECONDS, Cluster, Context, Master
+from tests.client.double import Cluster
 from tests.client.virtual_time import ROUND_TRIPS_SECONDS, takes
 from tests.waiting import until
 from tinysns.client import Client, Definite, Indefinite, Refusal, Session, Unreachable
 from tinysns.client._links import timing
 from tinysns.client.errors import UnknownOutcome
+from tinysns.domain.pace import ROUTER_HEARTBEAT_SECONDS
 from tinysns.domain.writes import Answer, Login, Outcome, Post
 from tinysns.runtime.alarm import Alarm
-from tinysns.wire.v1 import sns_pb2
+from tinysns.service.call_limits import OVERLOADED_RETRY_SECONDS
 
 
 async def test_each_write_returns_its_outcome(client: Client) -> None:
@@ -46,26 +47,18 @@ async def test_an_idle_client_keeps_its_log_index_current() -> None:
         async with Client(cluster.router_addresses) as other:
             for _ in range(20):
                 await other.session().login("bob")
-        index, asked = cluster.model.index, cluster.routers[0].asked
-        await until(lambda: cluster.routers[0].asked >= asked + 2)  # so the first of them was answered
+        index = cluster.model.index
+        await asyncio.sleep(ROUTER_HEARTBEAT_SECONDS + ROUND_TRIPS_SECONDS)
         await session.login("ada")
-        assert sum(master.since for master in cluster.masters if master.address == session.master) >= index
+        assert cluster.log.commands[-1].since >= index
 
 
-async def test_a_list_that_takes_long_is_made_once(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_list_that_takes_long_is_made_once(cluster: Cluster, client: Client, session: Session) -> None:
     """A master that lives and computes it is not asked again, and neither is the next one."""
-    asked, make = list[str](), Master.List
-
-    async def take_long(self: Master, request: sns_pb2.ListRequest, context: Context) -> sns_pb2.ListReply:
-        asked.append(self.name)
-        await asyncio.sleep(5)
-        return await make(self, request, context)
-
-    monkeypatch.setattr(Master, "List", take_long)
-    async with Cluster() as cluster, Client(cluster.router_addresses) as client:
-        await client.session().login("ada")
-        assert (await client.list("ada")).users == ("ada",)
-    assert len(asked) == 1
+    for master in cluster.masters:
+        master.read_seconds = 5
+    assert (await client.list("ada")).users == ("ada",)
+    assert sum(master.lists for master in cluster.masters) == 1
 
 
 async def test_malformed_input_never_gets_a_number(cluster: Cluster, client: Client) -> None:
@@ -170,7 +163,7 @@ async def test_an_overloaded_service_is_retried_only_after_its_delay(cluster: Cl
     """Else those who are refused would be most of the load."""
     cluster.faults = {"be full": 1.0}
     before, answer = sum(master.streams for master in cluster.masters), session.submit(Post("ada", ("patience",)))
-    with takes(5 * FULL_SECONDS):
+    with takes(5 * OVERLOADED_RETRY_SECONDS):
         await until(lambda: sum(master.streams for master in cluster.masters) >= before + 5)
     cluster.faults = {}
     assert (await answer).outcome is Outcome.DONE
@@ -184,12 +177,12 @@ async def test_a_new_route_does_not_end_the_pause_that_an_overloaded_master_has_
     await until(lambda: any(link.pauses.asked for link in client._pool.connected()))
     cluster.faults = {}
     cluster.elect()
-    with takes(FULL_SECONDS):
+    with takes(OVERLOADED_RETRY_SECONDS):
         await answer
 
 
 async def test_an_expired_session_is_replaced_if_no_write_can_be_duplicated(cluster: Cluster, session: Session) -> None:
-    cluster.forgotten = set(cluster.model.sessions)
+    cluster.log.forget_sessions()
     await session.post("ada", ["under a new session"])
     assert cluster.posted == ["under a new session"]
 
@@ -200,7 +193,7 @@ async def test_an_expired_session_is_indefinite_for_a_retried_write(cluster: Clu
     await until(lambda: session.master)
     first = session.master
     await until(lambda: session.master not in ("", first))
-    cluster.forgotten, cluster.forgotten_long_ago = set(cluster.model.sessions), True
+    cluster.log.forget_sessions(long_ago=True)
     cluster.resume_masters()
     with pytest.raises(Indefinite, match="has expired"):
         await answer

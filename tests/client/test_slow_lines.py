@@ -1,21 +1,20 @@
 """A client on a far or slow line keeps its master, and sends and receives everything once."""
 
 import asyncio
-from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 from functools import partial
 
 import pytest
 
-from tests.client.double import Cluster, Master
+from tests.client.double import Cluster
+from tests.client.hanging import Context, Serve
+from tests.client.masters import Master
 from tests.waiting import until
 from tinysns.client import Client, Limits, Session
-from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import Follow, Login, Post
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.tasks import cancel
-from tinysns.wire.v1.sns_pb2 import PostPage
 
 
 @asynccontextmanager
@@ -71,14 +70,15 @@ async def test_long_messages_on_a_slow_line_travel_once_in_each_direction(cluste
 
 
 @pytest.mark.real_grpc
-async def test_a_long_page_gets_the_time_that_a_slow_line_needs(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def note_timeout(master: Master, *_: object) -> PostPage:
+async def test_a_long_page_gets_the_time_that_a_slow_line_needs(cluster: Cluster) -> None:
+    async def note_timeout(master: Master, _: Context, serve: Serve) -> bytes:
         found.append(client._pool.links[master.address].timeout_seconds())
-        return PostPage()
+        return await serve()
 
     found = list[float]()
-    monkeypatch.setattr(Master, "GetPosts", note_timeout)
-    async with Cluster() as cluster, far_client(cluster, 0.04, 1e7) as client:
+    cluster.around["GetPosts"] = note_timeout
+    cluster.write(Login("bob"))
+    async with far_client(cluster, 0.04, 1e7) as client:
         await client.timeline_page("bob", limit=50)
     assert found[0] > 8 * 50 * 4000 / 256_000
 
@@ -97,5 +97,5 @@ async def test_post_all_starts_with_no_more_than_a_slow_line_carries_in_time(
 
 async def test_the_batches_of_post_all_grow_on_a_fast_line(cluster: Cluster, session: Session) -> None:
     await session.post_all("ada", ["x" * 4000] * 400)
-    sizes = list(Counter(entry_of(post.position) for post in cluster.model.posts).values())
+    sizes = [len(command.write.texts) for command in cluster.log.commands[1:]]
     assert (sizes[0], max(sizes)) == (4, 16)

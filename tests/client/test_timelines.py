@@ -10,6 +10,7 @@ from tests.client.double import Cluster
 from tests.client.virtual_time import takes
 from tests.waiting import until
 from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable
+from tinysns.client._reads.timeline import MAX_UNREAD_BYTES
 from tinysns.domain.writes import Post
 
 
@@ -48,7 +49,7 @@ async def test_an_invalid_name_fails_definitely_and_is_not_sent(client: Client) 
 
 async def test_a_master_that_is_full_is_left_for_another(cluster: Cluster, client: Client, session: Session) -> None:
     await session.post("ada", ["1"])
-    cluster.leader.full = True
+    cluster.leader.be_full()
     assert [p.text for p in await client.history("bob")] == ["1"]
 
 
@@ -167,16 +168,14 @@ async def test_a_cursor_ahead_of_the_service_is_an_error_of_its_own(client: Clie
 async def test_a_slow_consumer_stops_the_service_instead_of_filling_its_memory(
     cluster: Cluster, client: Client, session: Session
 ) -> None:
-    await session.post_all("ada", ("x" * 60_000 for _ in range(600)))  # 36 MB; 3 MB for each message of the double
+    await session.post_all("ada", ("x" * 60_000 for _ in range(600)))  # 36 MB
     async with aclosing(client.timeline("bob")) as posts:
         positions = [(await anext(posts)).position]
         opened = [m.timelines for m in cluster.masters]
         await until(lambda: not any(m.shared_timelines for m in cluster.masters))  # the client has closed it
         await client.list("bob")  # a client that opens it again has done so before this answer
-        assert len(posts._subscription._unread) <= 2, (
-            "the client holds 150 posts at most, and drops what was on the way"
-        )
-        assert sum(m.sent.total() for m in cluster.masters) <= 300 * sum(opened)
+        assert posts._subscription._unread_bytes < 2 * MAX_UNREAD_BYTES, "the client drops what was on the way"
+        assert sum(m.sent.total() for m in cluster.masters) <= 30 * sum(opened)
         assert [m.timelines for m in cluster.masters] == opened
         positions += [(await anext(posts)).position for _ in range(599)]
     assert positions == [post.position for post in cluster.model.posts]

@@ -105,11 +105,11 @@ async def test_a_call_goes_on_when_its_master_dies(cluster: Cluster, client: Cou
     first.hang()
     writing = asyncio.create_task(client.ask("Login", "new"))
     reading = client.call("List", "ann")
-    await until(lambda: first.streams and first.course_reads)
+    await until(lambda: first.streams and first.calls["course List"])
     await first.kill()
     assert await writing == NEW
     await reading
-    assert cluster.masters[1].course_reads == 1
+    assert cluster.masters[1].calls["course List"] == 1
 
 
 @impatient
@@ -122,24 +122,24 @@ async def test_a_call_is_retried_when_its_master_hangs(cluster: Cluster, client:
 async def test_a_read_that_takes_long_is_made_once(cluster: Cluster, router: Router, client: CourseClient) -> None:
     """A master that lives and computes a long list is not asked for it again, and neither is the next one."""
     first = cluster.masters[0]
-    first.answers_reads.clear()
+    cluster.takes_reads.clear()
     reading = client.call("List", "ann")
-    await until(lambda: first.course_reads)
+    await until(lambda: first.calls["course List"])
     router.proxy._pool.connected()[0]._watchdog.expect_answer(0.02, None)
     await until(lambda: first.health_checks >= 3)
-    first.answers_reads.set()
+    cluster.takes_reads.set()
     await reading
-    assert [master.course_reads for master in cluster.masters] == [1, 0, 0]
+    assert [master.calls["course List"] for master in cluster.masters] == [1, 0, 0]
 
 
 async def test_a_burst_of_reads_waits_in_the_router(cluster: Cluster, client: CourseClient) -> None:
     first = cluster.masters[0]
-    first.answers_reads.clear()
+    cluster.takes_reads.clear()
     calls = [client.call("List", "ann") for _ in range(3 * proxy.MAX_RUNNING_READS)]
-    await until(lambda: first.course_reads >= proxy.MAX_RUNNING_READS)
+    await until(lambda: first.calls["course List"] >= proxy.MAX_RUNNING_READS)
     await round_trips(client.channel)
-    assert first.course_reads == proxy.MAX_RUNNING_READS
-    first.answers_reads.set()
+    assert first.calls["course List"] == proxy.MAX_RUNNING_READS
+    cluster.takes_reads.set()
     await asyncio.gather(*calls)
 
 
@@ -172,7 +172,7 @@ async def test_a_call_waits_for_a_master_that_comes_back(cluster: Cluster, clien
 async def test_a_call_succeeds_although_its_session_has_expired(cluster: Cluster, client: CourseClient) -> None:
     for user in ("one", "two"):
         assert await client.ask("Login", user) == NEW
-        cluster.forgotten.update(cluster.model.sessions)
+        cluster.log.forget_sessions()
 
 
 @pytest.mark.parametrize(
@@ -191,7 +191,7 @@ async def test_a_call_without_a_deadline_times_out_and_reports_if_it_is_definite
     begin = asyncio.get_running_loop().time()
     call = client.call(method, "new", timeout=None)
     if sent:  # a second try shows that the first refusal has arrived
-        await until(lambda: sum(master.streams + master.course_reads for master in cluster.masters) >= 2)
+        await until(lambda: sum(master.streams + master.calls["course List"] for master in cluster.masters) >= 2)
     await fast_forward(call.done, 35.0)
     assert await fails(call, "UNAVAILABLE") == ("NO_MASTER", had_no_effect)
     assert ("no contact with a leader" in await call.details()) is sent
@@ -216,10 +216,10 @@ async def test_a_single_login_is_refused_on_whichever_master_its_user_reads(
 ) -> None:
     for master in cluster.masters:
         assert await client.ask("Login", "ann") == KNOWN.format("ann")
-        master.reading.add("ann")
+        reading = master.services.hub.open("ann", False, lambda: None)
         assert await client.ask("Login", "ann") == "Invalid Username"
-        master.reading.clear()
-    cluster.leader.reading.add("ann")
+        master.services.hub.close(reading)
+    cluster.leader.services.hub.open("ann", False, lambda: None)
     cluster.is_older = True
     assert await client.ask("Login", "ann") == KNOWN.format("ann"), "a master of an older release cannot tell"
 
@@ -331,12 +331,12 @@ async def test_a_master_that_refused_the_stream_of_all_timelines_is_asked_again(
 ) -> None:
     cluster.write(Post("ann", ("one",)))
     for master in cluster.masters:
-        master.full = True
+        master.be_full()
     follower = client.timeline("follower")
     opening = asyncio.create_task(follower.__aenter__())
     await until(lambda: all(master.turned_away for master in cluster.masters))
     for master in cluster.masters:
-        master.full = False
+        master.be_full(False)
     async with await asyncio.wait_for(opening, 20):
         assert await follower.read(1) == ["one"]
 
@@ -388,7 +388,7 @@ async def test_an_idle_timeline_opens_no_write_stream(
 async def test_an_expired_session_loses_no_post(cluster: Cluster, client: CourseClient) -> None:
     async with client.timeline("ann") as ann:
         for n in range(6):
-            cluster.forgotten.update(cluster.model.sessions)
+            cluster.log.forget_sessions()
             if n % 2:
                 cluster.faults = {"refuse": 1.0}  # the second try is told that the session is forgotten
             refused = cluster.refused

@@ -17,7 +17,6 @@ from tests.signpost import Signpost
 from tests.waiting import until
 from tinysns.client import Client
 from tinysns.client.session import Limits, Session
-from tinysns.codec import command_to_wire
 from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Command, Follow, Login, Post, Unfollow, Write
 from tinysns.local.local_cluster import LocalCluster
@@ -61,7 +60,7 @@ async def test_writes_take_effect_once_when_the_leader_dies_with_a_full_pipeline
         death = await crash.wait()
         assert (session.master == first_asked) == (through == "standby")
     model = Model()
-    expected = [model.apply(command_to_wire(Command(1, number, w))) for number, w in enumerate(writes, start=1)]
+    expected = [model.apply(Command(1, number, w))[0] for number, w in enumerate(writes, start=1)]
     assert [answer.outcome for answer in answers] == [answer.outcome for answer in expected]
     positions = [answer.position for answer in answers]
     assert positions == sorted(set(positions))

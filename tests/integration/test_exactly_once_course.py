@@ -15,7 +15,6 @@ from tests.client.model import Model
 from tests.integration.checks import check_masters
 from tests.integration.course_clients import SNS, Stream, User
 from tests.integration.crashes import CRASHABLE, PlannedCrash
-from tinysns.codec import command_to_wire
 from tinysns.domain.writes import Command, Follow, Login, Post, Unfollow, Write
 from tinysns.local.local_cluster import LocalCluster
 
@@ -142,5 +141,5 @@ def model_of(*writes: Write) -> Model:
     """Return the state after these writes, each executed once and in order."""
     model = Model()
     for number, write in enumerate(writes, start=1):
-        model.apply(command_to_wire(Command(1, number, write)))
+        model.apply(Command(1, number, write))
     return model

@@ -86,7 +86,8 @@ async def test_clients_outside_get_public_addresses(cluster: Cluster, router: Ro
             assert client.route.read_from == client.route.spread == client.route.readers
         assert Reply.FromString(await ask(outer, "/csce438.SNSRouter/GetConnectInfo")).msg == f"{outer},{outer}"
         assert Response.FromString(await ask(outer, "/tinysns.v1.Router/GetAvailable")).msg == outer
-        await ask(outer, "/csce438.SNSService/List")  # the gateway uses private addresses
+        with pytest.raises(grpc.aio.AioRpcError, match="there is no user"):  # the gateway uses private addresses
+            await ask(outer, "/csce438.SNSService/List")
         async with open_channel(outer) as channel:
             known = await calls.known_masters(channel)(MastersRequest(router=outer), timeout=60)
         assert [m.address for m in known.masters] == list(map(public, masters))

@@ -15,12 +15,14 @@ from typing import Any
 
 import grpc
 
-from tests.client.double import Process
 from tests.course.clients import CourseClient
 from tests.router.support import free_address
-from tests.storage.logs import entry
-from tinysns.domain.writes import Answer, Command, Follow, Login, Post, Register, Unfollow, Write
+from tests.service.process import Process
+from tests.storage.logs import Entry, entry
+from tinysns.domain.levels import check_level
+from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Post, Register, Unfollow, Write
 from tinysns.replication.interface import Listener, NotServing, Overloaded
+from tinysns.replication.pending import Pending
 from tinysns.rpc.channels import open_channel
 from tinysns.rpc.failures import info
 from tinysns.rpc.server import Handlers
@@ -28,6 +30,7 @@ from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.service.services import Services
 from tinysns.service.timelines.opening import read_opening
+from tinysns.storage.entries import encode_command
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import sns_pb2, sns_pb2_grpc
@@ -70,8 +73,16 @@ class Log:
         while self._waiting:
             size = self._rng.randint(1, 8)
             pieces, self._waiting = self._waiting[:size], self._waiting[size:]
-            time_unix_ns = START_NS + 1000 * len(self.entries)
-            self.entries.append(entry(len(self.entries) + 1, *pieces, time_unix_ns=time_unix_ns)[1])
+            self.commit(*pieces)
+
+    def commit(self, *commands: Command) -> None:
+        self._add(entry(self.last_index + 1, *commands, time_unix_ns=self._time_unix_ns()))
+
+    def _time_unix_ns(self) -> int:
+        return START_NS + 1000 * self.last_index
+
+    def _add(self, new: Entry) -> None:
+        self.entries.append(new[1])
         for member in self.members:
             member.wake()
 
@@ -84,11 +95,11 @@ class LocalSubmitter:
         self._state = state
         self._rng = rng
         self._listeners: list[Listener] = []
-        self._waiters: dict[tuple[int, int], list[asyncio.Future[Answer]]] = {}
+        self._pending = Pending()
         self._barriers: list[tuple[int, asyncio.Future[None]]] = []
         self._moved = asyncio.Event()
         self._changed = asyncio.Event()
-        self.applied_index = 0
+        self.applied_index = state.applied_index
         self.level = state.level
         self.refusal = ""
         self.overload = ""  # why all writes are refused
@@ -98,15 +109,19 @@ class LocalSubmitter:
 
     def submit(self, command: Command) -> asyncio.Future[Answer]:
         self._refuse()
-        waiter = asyncio.get_running_loop().create_future()
+        check_level(command, self.level)
         if self.overload:
-            waiter.set_exception(Overloaded(self.overload))
-            return waiter
+            refused = asyncio.get_running_loop().create_future()
+            refused.set_exception(Overloaded(self.overload))
+            return refused
         name = (command.session, command.number)
-        if name not in self._waiters:
-            self._log.append(command)
-        self._waiters.setdefault(name, []).append(waiter)
-        return waiter
+        if name not in self._pending:
+            self._pending.add(name, encode_command(command))
+            self._propose(command)
+        return self._pending.wait(name)
+
+    def _propose(self, command: Command) -> None:
+        self._log.append(command)
 
     async def read_barrier(self) -> None:
         self._refuse()
@@ -131,7 +146,7 @@ class LocalSubmitter:
     @property
     def waits(self) -> int:
         """The number of submitted commands without an answer."""
-        return len(self._waiters)
+        return len(self._pending._waiters)
 
     @property
     def waiting_reads(self) -> int:
@@ -150,12 +165,11 @@ class LocalSubmitter:
         self._changed.set()
         self._changed = asyncio.Event()
         if sentence:
-            waiters = [w for ws in self._waiters.values() for w in ws] + [b for _, b in self._barriers]
-            self._waiters.clear()
-            self._barriers.clear()
-            for waiter in waiters:
-                if not waiter.done():
-                    waiter.set_exception(NotServing(sentence))
+            self._pending.fail_waiters(NotServing(sentence))
+            barriers, self._barriers = self._barriers, []
+            for _, barrier in barriers:
+                if not barrier.done():
+                    barrier.set_exception(NotServing(sentence))
             for listener in self._listeners:
                 listener.refusing(sentence)
 
@@ -188,7 +202,7 @@ class LocalSubmitter:
         first = self.applied_index
         last = min(self._log.last_index, first + self._rng.randint(1, 6))
         entries = [(i + 1, self._log.entries[i]) for i in range(first, last)]
-        effects = await asyncio.to_thread(self._state.apply, entries, last)
+        effects = await self._apply(entries)
         for _ in range(self._rng.randrange(5)):
             await asyncio.sleep(0)  # SQLite is ahead of the hub during these turns
         deletions = self._state.take_deletions()
@@ -196,10 +210,12 @@ class LocalSubmitter:
             listener.applied(effects, last, deletions)
         self.applied_index = last
         for effect in effects:
-            for waiter in self._waiters.pop((effect.command.session, effect.command.number), ()):
-                if not waiter.done():
-                    waiter.set_result(effect.answer)
+            if not self._pending.settle(effect):
+                self._propose(effect.command)
         self._pass_barriers()
+
+    async def _apply(self, entries: Sequence[Entry]) -> list[Effect]:
+        return await asyncio.to_thread(self._state.apply, entries, entries[-1][0])
 
     def _pass_barriers(self) -> None:
         if self.stopped:
@@ -231,7 +247,7 @@ class Member(Process):
         self.channel = open_channel(self.address)
         self.sns, self.course = sns_pb2_grpc.SnsStub(self.channel), CourseClient(self.channel)
 
-    def add_services(self, server: grpc.aio.Server) -> None:
+    def add_services(self, server: Handlers) -> None:
         self._handlers.add_to(server)
 
     async def close(self) -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 from chaos.hosts.inventory import Inventory, InventoryHost
 from chaos.hosts.status import observe
 from tests.chaos.fake_hosts import HOSTS
-from tests.client.double import Cluster
+from tests.cli.reporting import ReportingCluster
 
 MASTER_PID = 4000  # every master of the double reports it
 NO_ANSWER = 0  # the pid of a process that does not answer
@@ -25,7 +25,7 @@ def host_at(host: InventoryHost, master_address: str, slave_address: str) -> Inv
 
 
 async def test_each_process_is_asked_at_its_address_in_the_inventory() -> None:
-    async with Cluster() as service:
+    async with ReportingCluster() as service:
         h1, h2, h3 = (host_at(HOSTS[n], service.masters[n].address, service.slaves[n].address) for n in range(3))
         await service.masters[1].kill()
         cluster = await observe(Inventory(Path("inventory.yml"), (h1, h2, h3)))
