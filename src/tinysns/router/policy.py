@@ -59,7 +59,7 @@ class Routing:
         self._refused = LogLimit(log)
         self._chance = chance
         self._sent = Counter[str]()  # see `route`
-        self._watching: set[asyncio.Future[None]] = set()
+        self._watching: dict[asyncio.Future[None], None] = {}
         self._waker = Waker()
         self._hanging = set[str]()
         self._timer = BatchTimer(self._send_routes)
@@ -156,7 +156,7 @@ class Routing:
         """
         loop = asyncio.get_running_loop()
         changed: asyncio.Future[None] = loop.create_future()
-        self._watching.add(changed)
+        self._watching[changed] = None
         last: pb.Route | None = None
         timer: asyncio.TimerHandle | None = None
         is_due = heartbeats
@@ -181,11 +181,11 @@ class Routing:
                         message.heartbeat_ms = round(1000 * seconds)
                     yield message
                 await changed
-                self._watching.discard(changed)
+                self._watching.pop(changed, None)
                 changed = loop.create_future()
-                self._watching.add(changed)
+                self._watching[changed] = None
         finally:
-            self._watching.discard(changed)
+            self._watching.pop(changed, None)
             if timer is not None:
                 timer.cancel()
 

@@ -41,14 +41,14 @@ class Tasks:
 
     def __init__(self, on_crash: Callable[[BaseException], None]) -> None:
         self._on_crash = on_crash
-        self._running: set[asyncio.Task[Any]] = set()
+        self._running: dict[asyncio.Task[Any], None] = {}
         self._mark = _Mark()
         self._are_adopted_held = False
 
     def start(self, name: str, work: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
         """Run `work` in a task until it ends, fails or is cancelled by `stop`."""
         task = start_task(name, work)
-        self._running.add(task)
+        self._running[task] = None
         task.add_done_callback(self._ended)
         return task
 
@@ -63,14 +63,14 @@ class Tasks:
 
     def let_end(self, task: asyncio.Task[Any]) -> None:
         """Keep `stop` from cancelling a task that is about to end by itself."""
-        self._running.discard(task)
+        self._running.pop(task, None)
 
     def _adopted_ended(self, task: asyncio.Task[Any]) -> None:
         """Only a program that cancels all tasks, as `asyncio.run` does, cancels this one. It holds them all."""
         self._are_adopted_held |= task.cancelled()
 
     def _ended(self, task: asyncio.Task[Any]) -> None:
-        self._running.discard(task)
+        self._running.pop(task, None)
         if task.cancelled():
             with contextlib.suppress(asyncio.CancelledError):
                 task.result()  # the task drops its traceback, and with it all local variables

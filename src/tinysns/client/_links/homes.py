@@ -109,7 +109,7 @@ class Mover:
                 await asyncio.sleep(backoff.failed() + turn_in_crowd(self._choice.route.crowd_seconds))
                 for _ in range(self._misplaced().total()):
                     if link := next(iter(self._misplaced()), None):
-                        link.movable.pop().close()
+                        link.movable.popitem()[0].close()
                         await asyncio.sleep(1 / pace.CLIENTS_PER_SECOND)
 
     def _misplaced(self) -> Counter[Link]:

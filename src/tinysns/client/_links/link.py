@@ -87,7 +87,7 @@ class Link:
         self.load = MasterLoad()
         self.timelines = 0  # number of open ones
         self.is_counted = False  # whether its master counts this client; see Pool.note_timeline
-        self.movable = set[OpenTimeline]()  # those that may continue on another master
+        self.movable: dict[OpenTimeline, None] = {}  # those that may continue on another master
         self.calls: dict[asyncio.Task[Any], int] = {}  # with the bytes to expect of each answer
         self._loop = asyncio.get_running_loop()
         self.used_at = self._loop.time()
@@ -158,7 +158,7 @@ class Link:
         request.token = "" if key else token
         timeline = self.timeline_stream(key).open(request, is_counted=self.is_counted, is_pinned=is_pinned)
         if not is_pinned and not request.until_now:
-            self.movable.add(timeline)
+            self.movable[timeline] = None
         self.timelines += 1
         self._watchdog.expect_heartbeats(True)
         self._watchdog.expect_answer(self._timeout.seconds, request.open_within_ms / 1000 or None)
@@ -168,7 +168,7 @@ class Link:
             timeline.close()
             if key and key in self._timelines and not self._timelines[key].is_busy:
                 self._timelines.pop(key).end(LinkLost("is not used"))
-            self.movable.discard(timeline)
+            self.movable.pop(timeline, None)
             self.timelines -= 1
             self._watchdog.expect_heartbeats(self.timelines > 0)
             self._stop_watching_if_idle()

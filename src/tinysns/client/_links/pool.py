@@ -90,7 +90,7 @@ class Pool:
             del self._backoffs[address]
         for address in self._paused.keys() & route.order:  # it may be back
             self._paused.pop(address).cancel()
-        for address in (set(route.dead) - set(before.dead)) & self._links.keys():
+        for address in sorted((set(route.dead) - set(before.dead)) & self._links.keys()):
             self._links[address].lose()
         for link in self.connected():
             link.pauses.hurry()

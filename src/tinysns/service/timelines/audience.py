@@ -61,7 +61,6 @@ class Audience:
     """The followed authors of all users with open timelines."""
 
     def __init__(self) -> None:
-        # No sets: their order follows from memory addresses, so a seeded run would not repeat.
         self._by_author: dict[str, dict[Following, None]] = {}
         self._not_indexed: dict[Following, None] = {}
         self._in_use = WeakValueDictionary[str, Followings]()  # results of `of`, until any audience changes
