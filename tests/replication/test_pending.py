@@ -1,45 +1,76 @@
 """Commands that wait to be seen applied."""
 
+import asyncio
+
 import pytest
 
 from tinysns.domain.writes import Answer, Command, Effect, Login, Outcome
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.replication.pending import Pending
 
+NOT_STORED = [Answer(Outcome.GAP, expected=1), Answer(Outcome.SESSION_EXPIRED, expected=1)]
+
+
+class Waiting(Pending):
+    def __init__(self) -> None:
+        super().__init__(lambda: self.barrier, lambda name: self.proposed_again.append(name))
+        self.barrier = asyncio.get_running_loop().create_future()
+        self.proposed_again = []
+
+    async def pass_barrier(self) -> None:
+        self.barrier.set_result(None)
+        self.barrier = asyncio.get_running_loop().create_future()
+        await asyncio.sleep(0)
+
+
+@pytest.fixture
+async def pending() -> Waiting:
+    return Waiting()
+
 
 def effect(session: int, number: int, answer: Answer) -> Effect:
     return Effect(1, Command(session, number, Login("ann")), answer, fresh=True, time_unix_ns=0)
 
 
-async def test_all_callers_of_the_same_command_get_the_answer() -> None:
-    pending = Pending()
+async def test_all_callers_of_the_same_command_get_the_answer(pending: Waiting) -> None:
     pending.add((7, 1), b"a")
     first, second = pending.wait((7, 1)), pending.wait((7, 1))
-    assert pending.settle(effect(7, 1, Answer(Outcome.DONE, position=5)))
+    pending.settle(effect(7, 1, Answer(Outcome.DONE, position=5)))
     assert (await first).position == (await second).position == 5
     assert (7, 1) not in pending
 
 
-async def test_a_gap_is_not_returned_while_its_predecessor_is_pending() -> None:
-    pending = Pending()
+@pytest.mark.parametrize("answer", NOT_STORED)
+async def test_an_answer_that_is_not_stored_is_not_returned_while_its_predecessor_is_pending(
+    pending: Waiting, answer: Answer
+) -> None:
     pending.add((7, 1), b"a")
     pending.add((7, 2), b"b")
     second = pending.wait((7, 2))
-    assert not pending.settle(effect(7, 2, Answer(Outcome.GAP, expected=1)))
-    assert not second.done()
-    assert pending.encoded(pending.names()) == [b"a", b"b"]
+    for _ in range(2):
+        pending.settle(effect(7, 2, answer))
+        await pending.pass_barrier()
+    assert (second.done(), pending.proposed_again) == (False, [(7, 2)] * 2)
 
 
-async def test_a_gap_that_only_the_client_can_close_is_returned() -> None:
-    pending = Pending()
-    pending.add((7, 3), b"c")
-    third = pending.wait((7, 3))
-    assert pending.settle(effect(7, 3, Answer(Outcome.GAP, expected=2)))
-    assert (await third).expected == 2
+@pytest.mark.parametrize("answer", NOT_STORED)
+async def test_an_answer_that_is_not_stored_is_returned_only_from_an_entry_after_the_last_call(
+    pending: Waiting, answer: Answer
+) -> None:
+    """Before each call, another master may have acknowledged the predecessor."""
+    pending.add((7, 2), b"b")
+    for _ in range(2):
+        second = pending.wait((7, 2))
+        pending.settle(effect(7, 2, answer))
+        pending.settle(effect(7, 2, answer))  # another old copy
+        await pending.pass_barrier()
+        assert not second.done()
+    pending.settle(effect(7, 2, answer))
+    assert await second == answer
+    assert (7, 2) not in pending
 
 
-async def test_failed_waiters_leave_their_commands_so_that_a_session_gets_no_hole() -> None:
-    pending = Pending()
+async def test_failed_waiters_leave_their_commands_so_that_a_session_gets_no_hole(pending: Waiting) -> None:
     pending.add((7, 1), b"a")
     waiter = pending.wait((7, 1))
     pending.fail_waiters(NotServing("no leader"))
@@ -47,12 +78,11 @@ async def test_failed_waiters_leave_their_commands_so_that_a_session_gets_no_hol
         await waiter
     assert (7, 1) in pending
     again = pending.wait((7, 1))
-    assert pending.settle(effect(7, 1, Answer(Outcome.DONE)))
+    pending.settle(effect(7, 1, Answer(Outcome.DONE)))
     assert (await again).outcome is Outcome.DONE
 
 
-async def test_refused_commands_are_dropped() -> None:
-    pending = Pending()
+async def test_refused_commands_are_dropped(pending: Waiting) -> None:
     pending.add((7, 1), b"a")
     pending.add((7, 2), b"b")
     first, second = pending.wait((7, 1)), pending.wait((7, 2))
@@ -63,8 +93,7 @@ async def test_refused_commands_are_dropped() -> None:
     assert pending.names() == [(7, 1)]
 
 
-async def test_a_settled_command_does_not_keep_others_from_being_refused() -> None:
-    pending = Pending()
+async def test_a_settled_command_does_not_keep_others_from_being_refused(pending: Waiting) -> None:
     pending.add((7, 1), b"a")
     pending.add((7, 2), b"b")
     first, second = pending.wait((7, 1)), pending.wait((7, 2))

@@ -22,7 +22,7 @@ from tests.storage.logs import Entry, entry
 from tinysns.domain.levels import check_level
 from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Post, Register, Unfollow, Write
 from tinysns.replication.interface import Listener, NotServing, Overloaded
-from tinysns.replication.pending import Pending
+from tinysns.replication.pending import Name, Pending
 from tinysns.rpc.channels import open_channel
 from tinysns.rpc.failures import info
 from tinysns.rpc.server import Handlers
@@ -30,10 +30,10 @@ from tinysns.runtime.settings import ServingSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.service.services import Services
 from tinysns.service.timelines.opening import read_opening
-from tinysns.storage.entries import encode_command
+from tinysns.storage.entries import decode_entry, encode_command
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.state import StateMachine
-from tinysns.wire.v1 import sns_pb2, sns_pb2_grpc
+from tinysns.wire.v1 import log_pb2, sns_pb2, sns_pb2_grpc
 
 CLUSTER_ID = "test"
 START_NS = 1_700_000_000_000_000_000
@@ -95,7 +95,7 @@ class LocalSubmitter:
         self._state = state
         self._rng = rng
         self._listeners: list[Listener] = []
-        self._pending = Pending()
+        self._pending = Pending(self._barrier, self._propose_again)
         self._barriers: list[tuple[int, asyncio.Future[None]]] = []
         self._moved = asyncio.Event()
         self._changed = asyncio.Event()
@@ -123,12 +123,22 @@ class LocalSubmitter:
     def _propose(self, command: Command) -> None:
         self._log.append(command)
 
+    def _propose_again(self, name: Name) -> None:
+        for encoded in self._pending.encoded([name]):
+            data = log_pb2.Entry(items=[log_pb2.Item(command=encoded)]).SerializeToString()
+            self._propose(*decode_entry(data).commands)
+
     async def read_barrier(self) -> None:
         self._refuse()
+        await self._barrier()
+
+    def _barrier(self) -> asyncio.Future[None]:
+        barrier = asyncio.get_running_loop().create_future()
         if self.stopped or self.applied_index < self._log.last_index:
-            barrier = asyncio.get_running_loop().create_future()
             self._barriers.append((self._log.last_index, barrier))
-            await barrier
+        else:
+            barrier.set_result(None)
+        return barrier
 
     async def make_way_for_checkpoint(self) -> None:
         return
@@ -170,6 +180,7 @@ class LocalSubmitter:
             for _, barrier in barriers:
                 if not barrier.done():
                     barrier.set_exception(NotServing(sentence))
+                    barrier.exception()  # otherwise, asyncio logs an error if no read waits for it
             for listener in self._listeners:
                 listener.refusing(sentence)
 
@@ -208,10 +219,9 @@ class LocalSubmitter:
         deletions = self._state.take_deletions()
         for listener in self._listeners:
             listener.applied(effects, last, deletions)
-        self.applied_index = last
         for effect in effects:
-            if not self._pending.settle(effect):
-                self._propose(effect.command)
+            self._pending.settle(effect)
+        self.applied_index = last
         self._pass_barriers()
 
     async def _apply(self, entries: Sequence[Entry]) -> list[Effect]:

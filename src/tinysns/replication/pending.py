@@ -3,6 +3,11 @@
 Every master answers its clients from its own applied log. No answer travels back from the leader, so none is lost with
 the leader. The native member proposes each command until it is in the log, perhaps more than once. The session rule
 (domain/writes.py) ensures that it takes effect once.
+
+GAP and SESSION_EXPIRED are not stored, so two copies of a command can get different answers. A copy that has overtaken
+its predecessor gets one of them, although a later copy is executed. If its client saw that answer after the success of
+the predecessor, it would repeat the write in a new session. So these two answers count only if they come from an entry
+after a read barrier, and while the predecessor is not pending here.
 """
 
 import asyncio
@@ -14,12 +19,18 @@ from tinysns.runtime.tasks import result_of
 
 Name = tuple[int, int]
 """(session, number)"""
+_NOT_STORED = (Outcome.GAP, Outcome.SESSION_EXPIRED)
 
 
 class Pending:
-    """The pending commands, in the order of their first submission: for each session, that of its numbers."""
+    """The pending commands, in the order of their first submission: for each session, that of its numbers.
 
-    def __init__(self) -> None:
+    `barrier`: returns a future that is done once `settle` has seen all that was committed before the call.
+    """
+
+    def __init__(self, barrier: "Callable[[], asyncio.Future[None]]", propose_again: Callable[[Name], None]) -> None:
+        self._barrier, self._propose_again = barrier, propose_again
+        self._barriers: dict[Name, asyncio.Future[None]] = {}  # each was requested after the last call of `wait`
         self._encoded: dict[Name, bytes] = {}
         self._posts: set[Name] = set()  # those that were submitted as posts
         self.size_bytes = 0
@@ -39,6 +50,8 @@ class Pending:
         """Return a future for the answer to a pending command."""
         waiter: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
         self._waiters.setdefault(name, []).append(waiter)
+        if self._barriers:
+            self._barriers.pop(name, None)
         return waiter
 
     def names(self) -> list[Name]:
@@ -48,25 +61,20 @@ class Pending:
         """Return the encoded commands of those names that are still pending."""
         return [self._encoded[name] for name in names if name in self._encoded]
 
-    def settle(self, effect: Effect) -> bool:
-        """Answer all waiters of this command.
-
-        Return False if the command reached the log before its predecessors in the session, which are pending here. It
-        then has to be proposed again, and no waiter gets an answer.
-        """
-        name = session, number = effect.command.session, effect.command.number
+    def settle(self, effect: Effect) -> None:
+        """Answer all waiters of this command, or propose it again if the answer may be stale."""
+        name = effect.command.session, effect.command.number
         answer = effect.answer
-        if answer.outcome is Outcome.GAP and name in self._encoded:
-            lost = range(answer.expected, number)
-            if lost and all((session, n) in self._encoded for n in lost):
-                return False
+        if answer.outcome in _NOT_STORED and name in self._encoded and self._may_be_stale(name):
+            barrier = self._barriers[name] = self._barrier()
+            barrier.add_done_callback(lambda _: self._propose_again(name))
+            return
         if answer.outcome is Outcome.INVALID_TARGET and name in self._posts:  # see domain.writes.stand_in
             answer = Answer(Outcome.NO_SPACE, answer.position)
         self._remove(name)
         for waiter in self._waiters.pop(name, ()):
             if not waiter.done():
                 waiter.set_result(answer)
-        return True
 
     def refuse(self, names: Iterable[Name], error: Exception) -> None:
         """Drop commands that could not be proposed, and fail their waiters.
@@ -85,7 +93,14 @@ class Pending:
         for name in list(self._waiters):
             self._fail(name, error)
 
+    def _may_be_stale(self, name: Name) -> bool:
+        session, number = name
+        has_passed_barrier = name in self._barriers and self._barriers[name].done()
+        return (session, number - 1) in self._encoded or (name in self._waiters and not has_passed_barrier)
+
     def _remove(self, name: Name) -> None:
+        if self._barriers:
+            self._barriers.pop(name, None)
         self.size_bytes -= len(self._encoded.pop(name, b""))
         self._posts.discard(name)
 
@@ -114,11 +129,15 @@ class Reads:
 
     async def wait(self) -> None:
         """Wait until the state is new enough for a read that begins at this moment."""
+        await result_of(self.barrier())
+
+    def barrier(self) -> "asyncio.Future[None]":
+        """Return the future that `wait` waits for. Others share it, so do not cancel it."""
         if self._batch is None:
             loop = asyncio.get_running_loop()
             self._batch = loop.create_future()
             loop.call_soon(self._ask_for_all)
-        await result_of(self._batch)
+        return self._batch
 
     def confirmed(self, tickets: Sequence[int], index: int) -> None:
         """Let the reads of these tickets continue when the state has reached `index`."""

@@ -89,8 +89,8 @@ class Replica:
         self.survey = Survey(settings, node, self.retention, self._problems, self._note_space)
         self.data = OwnData(settings, node, state, self._applier, self._problems, self.survey, self._reconsider)
         self._comparer = Comparer(settings, cluster_id, node, self.survey.peers, self.data, lambda: self.connected)
-        self._pending = Pending()
         self._reads = Reads(node.read_index)
+        self._pending = Pending(self._reads.barrier, self._propose_again)
         self._new: list[Name] = []  # submitted in this event loop turn
         self._again: list[Name] = []  # to be proposed again
         self._proposing: asyncio.Handle | None = None
@@ -320,11 +320,15 @@ class Replica:
             delayed = self._loop.call_later(delay_seconds, self._propose) if delay_seconds else None
             self._proposing = delayed or self._loop.call_soon(self._propose)
 
+    def _propose_again(self, name: Name) -> None:
+        self._again.append(name)
+        self._propose_soon()
+
     def _propose(self) -> None:
         self._proposing = None
         if self._closed:
             return
-        new, self._new, again, self._again = self._new, [], self._again, []
+        new, self._new, again, self._again = self._new, [], sorted(set(self._again)), []
         try:
             if new:
                 self._node.propose(self._pending.encoded(new))
@@ -427,10 +431,7 @@ class Replica:
     def _applied(self, effects: Sequence[Effect], index: int) -> None:
         self._visible = max(self._visible, index)  # an installed snapshot can be ahead of the next entries
         for effect in effects if self._pending.size_bytes else ():
-            if not self._pending.settle(effect):
-                self._again.append((effect.command.session, effect.command.number))
-        if self._again:
-            self._propose_soon()
+            self._pending.settle(effect)
         deletions = self._state.take_deletions()
         for listener in self._listeners:
             listener.applied(effects, self._visible, deletions)
