@@ -129,8 +129,9 @@ def test_an_insisting_outbox_resends_lost_writes_in_order(
 
 
 @pytest.mark.parametrize("insists", [False, True])
+@pytest.mark.parametrize("is_second_executed", [False, True])
 def test_a_write_that_may_have_taken_effect_is_not_resent_after_expiry(
-    loop: asyncio.AbstractEventLoop, insists: bool
+    loop: asyncio.AbstractEventLoop, insists: bool, is_second_executed: bool
 ) -> None:
     sessions = itertools.count(1)
     outbox = Outbox(sessions.__next__, insists=insists)
@@ -140,9 +141,12 @@ def test_a_write_that_may_have_taken_effect_is_not_resent_after_expiry(
     list(outbox.again())
     outbox.add(items[1])
     list(outbox.first_time())
-    assert outbox.answered(1, Answer(Outcome.SESSION_EXPIRED, position_at(70, 0)))
+    expired = Answer(Outcome.SESSION_EXPIRED, position_at(70, 0))
+    outbox.answered(1, expired)
     assert isinstance(items[0].future.exception(), Forgotten)
-    assert [(item, item.number, item.since) for item in outbox.first_time()] == [(items[1], 1, 70)]
+    outbox.answered(2, Answer(Outcome.DONE) if is_second_executed else expired)
+    resent = [(item, item.number, item.since) for item in outbox.first_time()]
+    assert resent == ([] if is_second_executed else [(items[1], 1, 70)])
 
 
 def test_a_sign_up_that_has_created_its_user_never_fails_as_definite(loop: asyncio.AbstractEventLoop) -> None:

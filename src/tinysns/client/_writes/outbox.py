@@ -163,8 +163,7 @@ class Outbox:
         if answer is not None and answer.outcome is Outcome.GAP:
             return self._gap(number, answer.expected)
         if answer is not None and answer.outcome is Outcome.SESSION_EXPIRED:
-            self._renew(answer)
-            return True
+            return self._expired(item, answer)
         is_invalid = answer is not None and answer.outcome is Outcome.INVALID
         if is_invalid and isinstance(item.write, Deletion) and len(self._on_the_way) == 1:
             self.take_back_try()
@@ -238,17 +237,22 @@ class Outbox:
             self._start_session(keep, Indefinite(f"the service has no record of the acknowledged write {expected}"))
         return True
 
-    def _renew(self, answer: Answer) -> None:
-        """Start a new session, because the service has dropped this one.
+    def _expired(self, item: Item, answer: Answer) -> bool:
+        """Process an answer of a session that the service has dropped. Return whether a new session has started.
 
-        Send again what certainly did not take effect. If the service cannot tell, these are the writes that were sent
-        only once.
+        If this write certainly did not take effect, no later one did, so they all go to a new session. Otherwise, it
+        fails, and each later one needs its own answer: even one that was sent only once may have taken effect.
         """
-        keep = [item for item in self._on_the_way.values() if answer.expected or item.tries == 1]
-        for item in keep:
-            item.since = entry_of(answer.position)
-        sentence = "the session has expired; this write may have taken effect before"
-        self._start_session(keep, Forgotten(sentence))
+        if not answer.expected and item.tries > 1:
+            del self._on_the_way[item.number]
+            _fail(item, Forgotten("the session has expired; this write may have taken effect before"))
+            if self._on_the_way:
+                return False
+        keep = list(self._on_the_way.values())
+        for kept in keep:
+            kept.since = entry_of(answer.position)
+        self._start_session(keep, None)
+        return True
 
     def _start_session(self, keep: list[Item], error: SnsError | None) -> None:
         for item in self._on_the_way.values():
