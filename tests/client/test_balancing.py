@@ -3,7 +3,7 @@
 import asyncio
 import random
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, nullcontext, suppress
 
 import pytest
 
@@ -12,8 +12,9 @@ from tests.client.masters import Master
 from tests.client.virtual_time import now, takes
 from tests.router.support import new_routing
 from tests.waiting import until
-from tinysns.client import Client, Limits
+from tinysns.client import Client, Definite, Limits, Unreachable
 from tinysns.client._links import timing
+from tinysns.client._links.hedges import HEDGES_PER_READ, MAX_SAVED_HEDGES
 from tinysns.client._links.homes import LINKS
 from tinysns.domain.writes import Follow, Login, Post
 from tinysns.master.reporting import DUAL_PING_SECONDS
@@ -150,6 +151,98 @@ async def test_a_client_that_becomes_idle_returns_to_the_leader_and_two_links(cl
     assert (client.connected, cluster.leader.reads) == (usual, before + 1)
 
 
+# -- a caller's read is never a sacrifice ------------------------------------------------------------------------------
+
+HEDGED_SECONDS = 2 * Limits().try_seconds  # with the transfer time of a long answer, and a new connection
+
+
+def set_speeds(cluster: Cluster, busy: int, seconds: float = 3.0) -> None:
+    """The first masters pass their health checks, but need these seconds for a read."""
+    for n, master in enumerate(cluster.masters):
+        master.read_seconds = seconds if n < busy else 0.001
+
+
+@pytest.mark.parametrize("kind", READS)
+@pytest.mark.parametrize("busy", [1, 2])
+@pytest.mark.parametrize(("each", "pause_seconds"), [(1, 0.01), (1, 5), (30, 1)])
+async def test_no_read_waits_for_a_busy_master_while_another_is_idle(
+    cluster: Cluster, client: Client, kind: str, busy: int, each: int, pause_seconds: float
+) -> None:
+    set_speeds(cluster, busy)
+    for _ in range(400 // each):
+        with takes(0, (busy + (each > 1)) * HEDGED_SECONDS):
+            await asyncio.gather(*(READS[kind](client) for _ in range(each)))
+        await asyncio.sleep(pause_seconds)
+
+
+async def test_a_history_leaves_a_master_that_becomes_busy_between_two_batches(
+    cluster: Cluster, client: Client
+) -> None:
+    texts = [f"{n} ".ljust(1000, "x") for n in range(2000)]
+    cluster.write(*(Post("ada", (text,)) for text in texts))
+    set_speeds(cluster, 0)
+    batches = client.history_batches("bob", newest=1990)
+    found = await anext(batches)
+    set_speeds(cluster, 1)
+    with takes(Limits().try_seconds, HEDGED_SECONDS):
+        found += [post async for batch in batches for post in batch]
+    assert [post.text for post in found] == texts[10:]
+
+
+@pytest.mark.parametrize("read", [Client.list, Client.history, Client.timeline_page])
+async def test_a_hedge_also_brings_an_error_or_an_empty_result(cluster: Cluster, read: Callable) -> None:
+    set_speeds(cluster, 1)
+    for user, outcome in (("ada", nullcontext()), ("nobody", pytest.raises(Definite, match="no user"))):
+        async with Client(cluster.router_addresses) as client:
+            await cluster.met_by(client)
+            with outcome, takes(Limits().try_seconds, HEDGED_SECONDS):
+                await read(client, user)
+
+
+@pytest.mark.parametrize("kind", READS)
+@pytest.mark.parametrize("fault", ["is_shedding", "refusing"])
+async def test_a_hedge_that_fails_does_not_fail_its_read(
+    cluster: Cluster, client: Client, kind: str, fault: str
+) -> None:
+    set_speeds(cluster, 1)
+    for master in cluster.masters[1:]:
+        setattr(master, fault, "yes")
+    with takes(3):
+        await READS[kind](client)
+
+
+@pytest.mark.parametrize("kind", READS)
+async def test_a_long_query_is_not_restarted_and_rarely_hedged(cluster: Cluster, client: Client, kind: str) -> None:
+    reads, seconds = 100, 1.0
+    set_speeds(cluster, 3, seconds)
+    for _ in range(reads):
+        with takes(seconds):
+            await READS[kind](client)
+    hedges = len(cluster.read_deadlines) - reads
+    assert hedges <= MAX_SAVED_HEDGES + reads * (HEDGES_PER_READ + seconds / timing.SECONDS_PER_HEDGE)
+
+
+@pytest.mark.parametrize(("clients", "each"), [(1, 40), (40, 1)])
+async def test_hedges_do_not_amplify_an_overload_of_all_masters(cluster: Cluster, clients: int, each: int) -> None:
+    cluster.clients = clients
+    async with callers(cluster, clients, each):
+        await asyncio.sleep(SETTLE_SECONDS)
+        received, served = len(cluster.read_deadlines), sum(master.reads for master in cluster.masters)
+        assert min(await utilizations(cluster.masters, 10)) > 0.95
+        served = sum(master.reads for master in cluster.masters) - served
+        assert len(cluster.read_deadlines) - received < 1.1 * served
+
+
+@pytest.mark.parametrize("kind", READS)
+async def test_an_error_names_only_the_masters_that_were_tried(cluster: Cluster, kind: str) -> None:
+    set_speeds(cluster, 3)
+    async with Client(cluster.router_addresses, limits=Limits(deadline_seconds=0.3)) as client:
+        await cluster.met_by(client)
+        with pytest.raises(Unreachable) as raised:
+            await READS[kind](client)
+    assert f"(tried {cluster.masters[0].address}, {cluster.masters[1].address})" in str(raised.value)
+
+
 # -- a replica never lowers throughput ---------------------------------------------------------------------------------
 
 
@@ -234,5 +327,5 @@ async def test_slow_reads_long_ago_do_not_delay_a_failover(cluster: Cluster, cli
     await after_slow_reads(cluster, client)
     await asyncio.sleep(10)
     cluster.leader.hang()
-    with takes(2 * Limits().try_seconds, 3 * Limits().try_seconds):
+    with takes(Limits().try_seconds, 2 * Limits().try_seconds):
         await asyncio.gather(*(READS[kind](client) for _ in range(4)))

@@ -53,14 +53,6 @@ async def test_an_idle_client_keeps_its_log_index_current() -> None:
         assert cluster.log.commands[-1].since >= index
 
 
-async def test_a_list_that_takes_long_is_made_once(cluster: Cluster, client: Client, session: Session) -> None:
-    """A master that lives and computes it is not asked again, and neither is the next one."""
-    for master in cluster.masters:
-        master.read_seconds = 5
-    assert (await client.list("ada")).users == ("ada",)
-    assert sum(master.lists for master in cluster.masters) == 1
-
-
 async def test_malformed_input_never_gets_a_number(cluster: Cluster, client: Client) -> None:
     session = client.session()
     with pytest.raises(Definite, match="a user name has 1 to 64"):

@@ -12,6 +12,7 @@ from tinysns.client._links.link import A, Method, Q
 from tinysns.client._links.picker import Picker
 from tinysns.client._links.retry import Work
 from tinysns.client._reads.cursor import Cursor
+from tinysns.client._reads.history import History
 from tinysns.client._reads.timeline import Subscription, batches_of
 from tinysns.client.errors import CursorAhead, Reason, Unreachable, definite, require
 from tinysns.client.limits import Limits
@@ -97,8 +98,8 @@ class Reads(Pages):
         self._check_connected()
         request = _request(user, after_position, newest)
         idle_seconds = heartbeat_ms / 1000 if heartbeat_ms else None
-        reading = batches_of(self._picker, self._waiting_for(user), request, only, idle_seconds, self._token)
-        async with aclosing(reading) as batches:
+        subscription = Subscription(self._picker, self._waiting_for(user), Cursor(request), only, self._token)
+        async with aclosing(batches_of(subscription, idle_seconds)) as batches:
             async for batch in batches:
                 yield batch
 
@@ -122,7 +123,7 @@ class Reads(Pages):
         request = _request(user, after_position, newest, until_now=True)
         async with AsyncExitStack() as stack:
             async with self._in_turn(Work.TIMELINE, waiting, only) as deadline:
-                batches = batches_of(self._picker, waiting, request, only, token=self._token, deadline=deadline)
+                batches = batches_of(History(self._picker, waiting, Cursor(request), only, self._token, deadline))
                 stack.push_async_callback(batches.aclose)
                 batch = await anext(batches, None)
             while batch is not None:
@@ -172,7 +173,10 @@ class Reads(Pages):
         return self._waits.waiting(f"the timeline of {user!r}")
 
     def _unanswered(self, waiting: Waiting, only: Sequence[str] = ()) -> Unreachable:
-        why = waiting.reason or f"tried {', '.join(only or self._picker.pool.order)}"
+        if waiting.tried:
+            why = waiting.reason or f"tried {', '.join(waiting.tried)}"
+        else:
+            why = waiting.reason or f"tried to connect to {', '.join(only or self._picker.pool.order)}"
         return Unreachable(f"no master has answered in time ({why})")
 
 

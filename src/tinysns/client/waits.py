@@ -101,6 +101,12 @@ class Waiting:
     def __init__(self, waits: Waits, what: str) -> None:
         self._waits, self.what = waits, what
         self.reason, self.has_begun = "", False
+        self.tried: tuple[str, ...] = ()
+        """the addresses of the masters that got the request of a read"""
+
+    def note_try(self, address: str) -> None:
+        if address not in self.tried:
+            self.tried += (address,)
 
     def begin(self) -> None:
         """Start to wait, or start again after a message has arrived."""

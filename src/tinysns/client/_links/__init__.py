@@ -4,6 +4,7 @@ read_limit.py                         limits the reads in flight
 calls.py                              repeats a read on one link after the other
 picker.py                             chooses the link for a call, and queues callers (resends.py: abandoned writes)
 balancer.py                           chooses the least loaded master for a read
+hedges.py                             sends a late read to a further master
 pool.py                               opens and closes links; homes.py says which ones, and moves timelines
 link.py                               the states of one connection
 write_stream.py, timeline_stream.py   its two streams, on stream.py

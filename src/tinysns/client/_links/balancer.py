@@ -5,8 +5,8 @@ Each read goes to the connected master with the lowest cost:
     cost = estimated latency * (outstanding reads + 1)
 
 The estimate jumps to a slower response at once, and follows faster ones as a moving average. It also decays, so that a
-master that was slow is probed with a single read, and gets its share back if it has recovered. A failure counts as a
-slow response, because a master that sheds load would otherwise look fast.
+master that was slow is probed with a single read, and gets its share back if it has recovered. If it has not, hedges.py
+rescues that read. A failure counts as a slow response, because a master that sheds load would otherwise look fast.
 
 As with Finagle's aperture, the client's own load decides how many masters it uses. A *busy* client connects to one
 more master after every few responses. Other clients keep the links of homes.py, and treat all low latencies as equal,
@@ -36,7 +36,16 @@ class MasterLoad:
     def __init__(self) -> None:
         self.latency_seconds = 0.0
         self.waiting_since: dict[Attempt, float] = {}  # the outstanding reads, the longest wait first
-        self._shed_at = -math.inf
+        self.last_seconds = 0.0
+        """the latency of the last read. Unlike the estimate, it does not decay"""
+        self._last_at = self._shed_at = -math.inf
+
+    def expected_seconds(self, now: float, other: "MasterLoad") -> float:
+        """Return the last latency, or the longest current wait. An old latency counts only up to a recent one of
+        `other`, because an overload of all masters can outlast it."""
+        sources = [load.last_seconds for load in (self, other) if now - load._last_at < timing.RECENT_SECONDS]
+        waited_seconds = now - next(iter(self.waiting_since.values()), now)
+        return max(waited_seconds, min(self.last_seconds, sources[0]) if sources else 0.0)
 
     @property
     def is_shedding(self) -> bool:
@@ -47,8 +56,17 @@ class MasterLoad:
         waited_seconds = now - next(iter(self.waiting_since.values()), now)
         return max(self.latency_seconds, waited_seconds, min_latency_seconds) * (len(self.waiting_since) + 1)
 
+    def note_latency(self, seconds: float, now: float) -> None:
+        self.latency_seconds = max(seconds, self.latency_seconds + _SAMPLE_WEIGHT * (seconds - self.latency_seconds))
+        self.last_seconds, self._last_at = seconds, now
+
+    def note_lower_bound(self, seconds: float) -> None:
+        self.latency_seconds = max(self.latency_seconds, seconds)
+        if seconds >= self.last_seconds:
+            self.last_seconds, self._last_at = seconds, _now()
+
     def note_failure(self, *, was_shed: bool) -> None:
-        self.latency_seconds = max(self.latency_seconds, timing.FAILURE_PENALTY_SECONDS)
+        self.note_lower_bound(timing.FAILURE_PENALTY_SECONDS)
         if was_shed:
             self._shed_at = _now()
 
@@ -65,13 +83,12 @@ class Attempt:
         load, now = self._load, _now()
         seconds = now - load.waiting_since.pop(self)
         load.waiting_since[self] = now
-        load.latency_seconds = max(seconds, load.latency_seconds + _SAMPLE_WEIGHT * (seconds - load.latency_seconds))
+        load.note_latency(seconds, now)
         self._on_response(seconds)
 
     def close(self) -> None:
         """A read that was cancelled shows only a lower bound of the latency."""
-        load = self._load
-        load.latency_seconds = max(load.latency_seconds, _now() - load.waiting_since.pop(self))
+        self._load.note_lower_bound(_now() - self._load.waiting_since.pop(self))
 
 
 class Balancer:

@@ -177,7 +177,7 @@ class Link:
     async def call(self, method: "Method[Q, A]", request: Q, token: str = "", limit_seconds: float | None = None) -> A:
         """Return the answer to a read. Raise one of FAILURES. `limit_seconds`: its deadline, for the master.
 
-        Wait as long as the master answers health checks. Another master would need the same time.
+        Wait as long as the master answers health checks: another one may need the same time for a long query.
         """
         if self.state is not State.SERVING:
             raise LinkLost("does not answer")
@@ -212,6 +212,10 @@ class Link:
     def timeout_seconds(self) -> float:
         """Return how long the master may make no progress. Each answer can wait behind the messages on their way."""
         return self._timeout.seconds + self._transfer_seconds()
+
+    def late_read_seconds(self) -> float:
+        """Return after how long a read should also go to an idle master (hedges.py)."""
+        return self._timeout.line_timeout_seconds + self._transfer_seconds()
 
     def calls_on_line(self) -> int:
         return self._timeout.calls_on_line

@@ -6,11 +6,12 @@ caller: its first caller waits for the pool, and wakes the others.
 
 import asyncio
 from collections import OrderedDict
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from weakref import WeakValueDictionary
 
 from tinysns.client._links.balancer import Balancer
+from tinysns.client._links.hedges import Budget, Race, Send
 from tinysns.client._links.homes import LINKS, least_used
 from tinysns.client._links.link import Link, State
 from tinysns.client._links.pool import Pool
@@ -30,6 +31,7 @@ class Picker:
         self.pool = pool
         self.resends = Resends()
         self.balancer = Balancer(pool.dial_for_reads)
+        self._hedges = Budget()
         self._read_limits: dict[tuple[Work, frozenset[str]], ReadLimit] = {}
         self._choice = pool.choice
         self._queues = WeakValueDictionary[tuple[Work, frozenset[str]], OrderedDict[asyncio.Event, None]]()
@@ -91,9 +93,11 @@ class Picker:
     async def pick_for_read(self, work: Work, waiting: Waiting) -> Link:
         await self._reach_homes(work)
         other = await self._wait_for_link(work, waiting)
-        # Course clients stay with the Available master, unless their timelines have left it too.
-        masters = self._choice.homes if self.pool.is_of_router else self._choice.read_from
-        return self._least_loaded(work, masters) or other
+        return self._least_loaded(work, self._read_from) or other
+
+    def race(self, work: Work, first: Link, send: Send, only: Sequence[str] = ()) -> Race:
+        """Watch a read that has just been sent on `first`, and `send` it on a further link if it is late."""
+        return Race(self.pool, self._hedges, work, first, only or self._read_from, send)
 
     async def reroute(
         self, work: Work, link: Link, error: Failure, only: Collection[str] = (), *, has_deadline: bool
@@ -126,6 +130,11 @@ class Picker:
         pool.mover.wake()
         homes = pool.homes(Work.TIMELINE)
         return least_used(homes) if homes else other
+
+    @property
+    def _read_from(self) -> Sequence[str]:
+        """Course clients stay with the Available master, unless their timelines have left it too."""
+        return self._choice.homes if self.pool.is_of_router else self._choice.read_from
 
     def _least_loaded(self, work: Work, addresses: Iterable[str]) -> Link | None:
         links = {link.load: link for a in addresses if (link := self.pool.links.get(a)) and link.takes(work)}

@@ -46,11 +46,14 @@ def raise_if_final(error: Failure) -> None:
     """Raise Definite, caused by the error of a read, if all masters would return that error."""
     if refusal := too_old(error):
         raise refusal from error
-    if isinstance(error, grpc.aio.AioRpcError):
-        reason, _ = info(error)
-        if error.code() in _FINAL or reason == "TOO_LONG":  # "overloaded" has the same code, but is not final
-            other = Reason.DENIED if error.code() in _DENYING else Reason.INVALID
-            raise definite(Reason.__members__.get(reason, other), error.details() or error.code().name) from error
+    if isinstance(error, grpc.aio.AioRpcError) and is_final(error):
+        other = Reason.DENIED if error.code() in _DENYING else Reason.INVALID
+        raise definite(Reason.__members__.get(info(error)[0], other), error.details() or error.code().name) from error
+
+
+def is_final(error: Failure) -> bool:
+    """Return whether all masters would return this error. TOO_LONG has the same code as an overload."""
+    return isinstance(error, grpc.aio.AioRpcError) and (error.code() in _FINAL or info(error)[0] == "TOO_LONG")
 
 
 def is_shed(error: Failure) -> bool:

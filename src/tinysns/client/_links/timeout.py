@@ -52,7 +52,12 @@ class Timeout:
     @property
     def seconds(self) -> float:
         """The timeout for short messages."""
-        return max(self._floor_seconds, _MARGIN * self._round_trip_seconds, self._of_two.seconds_at(self._now()))
+        return max(self.line_timeout_seconds, self._of_two.seconds_at(self._now()))
+
+    @property
+    def line_timeout_seconds(self) -> float:
+        """What `seconds` would be if no master had been slow."""
+        return max(self._floor_seconds, _MARGIN * self._round_trip_seconds)
 
     @property
     def calls_on_line(self) -> int:

@@ -16,12 +16,14 @@ PACKET_SECONDS = 0.0002, 0.034  # the shortest and the longest time for 1 KiB: 4
 MAX_PATIENCE_SECONDS = 3.0  # a read on a master that is known to be slow triggers a health check after this time
 PROMPT_BATCH_SECONDS = 1.0  # `post_all` puts more bytes in flight while its batches are answered within this time
 
-# -- load balancing (balancer.py) --------------------------------------------------------------------------------------
+# -- load balancing (balancer.py, hedges.py) ---------------------------------------------------------------------------
 
 LATENCY_DECAY_SECONDS = 2.0  # the time constant with which a client forgets latencies, and its own load
 FAILURE_PENALTY_SECONDS = 1.0  # a failed read counts as a response with this latency
 TOLERATED_LATENCY_SECONDS = 0.05  # a client that is not busy treats all lower latencies as equal
 MIN_LATENCY_SECONDS = 0.001  # the same for a busy client, so that outstanding reads also count on a new link
+RECENT_SECONDS = 5.0  # for so long, a slow response keeps hedges away from its master
+SECONDS_PER_HEDGE = 10.0  # in this time, a client earns one hedge without a read
 
 # -- masters -----------------------------------------------------------------------------------------------------------
 

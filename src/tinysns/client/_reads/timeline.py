@@ -17,12 +17,11 @@ from contextlib import ExitStack, closing
 from enum import Enum, auto
 
 from tinysns.client import results
-from tinysns.client._links.balancer import Attempt
 from tinysns.client._links.link import Link
 from tinysns.client._links.picker import Picker
 from tinysns.client._links.retry import Work, raise_if_final
 from tinysns.client._links.stream import Failure, OpenAgain
-from tinysns.client._links.timeline_stream import End, OpenTimeline
+from tinysns.client._links.timeline_stream import End, OpenTimeline, Receiver
 from tinysns.client._links.timeout import sent_seconds
 from tinysns.client._reads.cursor import Cursor
 from tinysns.client.errors import Definite, UpgradeNeeded
@@ -31,7 +30,7 @@ from tinysns.client.waits import Waiting
 from tinysns.runtime.limiter import Deadline
 from tinysns.runtime.tasks import start_task
 from tinysns.runtime.time_limit import TimeLimit
-from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
+from tinysns.wire.v1.sns_pb2 import Posts
 
 MAX_UNREAD_BYTES = 256 * 1024  # of one queue; a single message may be longer
 _ENTRY_BYTES = 128  # Python's objects around each message in the queue
@@ -56,6 +55,7 @@ class Subscription:
     """
 
     _link: Link  # the last one that got the request
+    _timeline: OpenTimeline  # on that link
 
     def __init__(
         self,
@@ -81,7 +81,6 @@ class Subscription:
         self._moving: asyncio.Task[None] | None = None
         self._on_link = ExitStack()
         self._catching_up = ExitStack()
-        self._attempt: Attempt | None = None  # of a history
         self._messages = 0  # from `_link`
         self._has_caught_up = False  # whether `_link` has sent all stored posts
         cursor.request.quiet = True
@@ -136,8 +135,6 @@ class Subscription:
     # -- for the stream ------------------------------------------------------------------------------------------------
 
     def on_message(self, timeline: OpenTimeline, raw: bytes, message: Posts) -> None:
-        if self._attempt is not None:
-            self._attempt.note_response()
         self._messages += 1
         if self._messages == 1:
             self._deadline = None
@@ -188,8 +185,6 @@ class Subscription:
             self._become_ended(e)
 
     async def _pick(self) -> Link:
-        if self.cursor.request.until_now and not self._only:
-            return await self._picker.pick_for_read(Work.TIMELINE, self._waiting)
         return await self._picker.pick_for_timeline(self._waiting, self._only)
 
     def _become_receiving(self, link: Link) -> None:
@@ -198,15 +193,18 @@ class Subscription:
         self._link = link
         self._messages = 0
         self._has_caught_up = False
+        self._timeline = self._open(link, self._on_link, self)
+        self._on_link.enter_context(self._catching_up)
+
+    def _open(self, link: Link, on_link: ExitStack, receiver: Receiver) -> OpenTimeline:
+        """Send the request. The timeline stays open on that link until `on_link` closes."""
+        self._waiting.note_try(link.address)
         self._picker.pool.note_timeline(link)
         self.cursor.request.open_within_ms = math.ceil(1000 * (sent_seconds(self._deadline) or 0))
-        opening = link.timeline(self.cursor.request, self._token, is_pinned=bool(self._only))
-        timeline = self._on_link.enter_context(opening)
-        if self.cursor.request.until_now:
-            self._attempt = self._on_link.enter_context(closing(self._picker.balancer.begin(link.load)))
-        self._on_link.enter_context(self._catching_up)
-        timeline.receiver = self
-        self._on_link.callback(timeline.drop_receiver)
+        timeline = on_link.enter_context(link.timeline(self.cursor.request, self._token, is_pinned=bool(self._only)))
+        timeline.receiver = receiver
+        on_link.callback(timeline.drop_receiver)
+        return timeline
 
     def _become_full(self) -> None:
         self.state = State.FULL
@@ -228,9 +226,9 @@ class Subscription:
         if not self._only:
             self._picker.pool.resuming.add(self._waiting)
         self._waiting.reason = self._link.describe(failure)
-        if self.cursor.request.until_now:
-            has_deadline = sent_seconds(self._deadline) is not None
-            return await self._picker.reroute(Work.TIMELINE, self._link, failure, self._only, has_deadline=has_deadline)
+        return await self._note_failure(failure)
+
+    async def _note_failure(self, failure: Failure) -> Link | None:
         self._link.note_failure(Work.TIMELINE, failure)
         return None
 
@@ -240,23 +238,17 @@ class Subscription:
 
 
 async def batches_of(
-    picker: Picker,
-    waiting: Waiting,
-    request: TimelineRequest,
-    only: Sequence[str] = (),
-    idle_seconds: float | None = None,
-    token: str = "",
-    deadline: Deadline | None = None,
+    subscription: Subscription, idle_seconds: float | None = None
 ) -> AsyncGenerator[list[TimelinePost]]:
-    """Yield posts in batches as they arrive.
+    """Yield posts in batches as they arrive, and close the subscription in the end.
 
     If the request asks for a backlog, it is the first batch. With `until_now`, the timeline ends after the existing
     posts. `idle_seconds`: after those, yield an empty batch for each such time without posts.
 
     Raise Definite for an unknown user, and CursorAhead for a cursor that the cluster has not reached. The cause is the
-    master's error. Subscription describes `deadline`.
+    master's error.
     """
-    with closing(Subscription(picker, waiting, Cursor(request), only, token, deadline)) as subscription:
+    with closing(subscription):
         while True:
             if (batch := subscription.take()) is not None:
                 yield batch
