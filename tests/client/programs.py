@@ -20,6 +20,7 @@ import grpc
 from tests.client.double import Cluster
 from tests.client.virtual_time import ROUND_TRIPS_SECONDS, now
 from tinysns.client import Client, Limits, Reason, Refusal, SnsError, User
+from tinysns.client.errors import Forgotten
 from tinysns.domain import levels
 from tinysns.domain.writes import Follow, Login, Register
 from tinysns.rpc.channels import open_channel
@@ -110,10 +111,13 @@ class Programs:
     async def _write(self, user: User, call: Awaitable[Any]) -> Any:
         # Until the session knows the level, writes can go alone. Their progress restarts the deadlines of later calls.
         may_wait = user.session._outbox.level < levels.ALL_NUMBERED or user.session._turn_callers
+        deadline = now() + LIMITS.deadline_seconds - ROUND_TRIPS_SECONDS
         try:
             return await within(call, math.inf if may_wait else LIMITS.deadline_seconds)
         except SnsError as e:
-            if (e.definite and e.reason is not Reason.UNAVAILABLE) or "no record" in str(e):
+            is_unnumbered = self.cluster.level < levels.ALL_NUMBERED
+            may_end_early = isinstance(e, Forgotten) or (is_unnumbered and "may have deleted" in str(e))
+            if now() < deadline and not may_end_early:
                 raise AssertionError(f"a valid write has failed with {e!r}") from e
             raise
 
