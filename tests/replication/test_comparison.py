@@ -312,3 +312,13 @@ async def test_a_costly_slice_is_retried_with_fewer_rows_and_followed_by_a_long_
         monkeypatch.setattr(data, "digests", costly)
         await until(lambda: len(rows) > 1 and data.compared_seconds_ago > 1, "a pause", 30)
         assert rows[1] < rows[0]
+
+
+async def test_the_busiest_member_slows_the_comparison_down_but_never_stops_it(tmp_path, monkeypatch):
+    idle_seconds = comparison.slice_seconds(1, 0)
+    assert [comparison.slice_seconds(1, share) / idle_seconds for share in (0.5, 1)] == pytest.approx([2, 4])
+    monkeypatch.setattr(comparison, "slice_seconds", spy := mock.Mock(return_value=0.0))
+    async with running(tmp_path, 2) as cluster:
+        await cluster.lead(1)
+        cluster.members[2].replica.data.utilization = lambda: 0.7
+        await until(lambda: spy.called and spy.call_args.args[1] == 0.7)

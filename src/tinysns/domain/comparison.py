@@ -27,7 +27,8 @@ from typing import NamedTuple
 Cursor = Mapping[str, str]
 """For each unfinished part, the key of its last compared row; empty at its start."""
 
-CPU_SHARE = 0.018  # of a core, for each master
+CPU_SHARE = 0.018  # of a core, for each idle master
+_MIN_SPEED = 0.25  # of the comparison on a saturated master, compared with an idle one
 MIN_SLICE_ROWS, FIRST_SLICE_ROWS, MAX_SLICE_ROWS = 256, 8192, 65536  # of all parts together
 _SLICE_CPU_SECONDS = 0.015  # a shorter slice would spend much of its share on calls
 
@@ -89,6 +90,11 @@ def judge(
 def is_majority(members: Collection[int], voters: Collection[int]) -> bool:
     """Return whether these members are enough to outvote another one."""
     return len(members) > 1 and 2 * _count(members, voters) > len(voters)
+
+
+def slice_seconds(cpu_seconds: float, utilization: float) -> float:
+    """Return the time for a slice and its pause. The comparison leaves a busy master's capacity to its clients."""
+    return cpu_seconds / (CPU_SHARE * max(_MIN_SPEED, 1 - utilization))
 
 
 def next_slice_rows(rows: int, cpu_seconds: float) -> int:

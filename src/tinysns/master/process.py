@@ -155,6 +155,7 @@ class Master:
         services.counters.on_streams = self._streams_changed
         meter = self._meter = Meter(partial(_totals, services), time.monotonic())
         services.counters.saturation.is_busy = lambda: meter.read(time.monotonic()).is_high
+        replica.data.utilization = lambda: meter.read(time.monotonic()).share
         services.counters.saturation.backlog.intake = server.intake
         self._router_links.start(self._tasks)
         self._tasks.start("report", self._report(replica, server))

@@ -54,7 +54,7 @@ class Comparer:
         self._peers, self._own, self._linked = peers, own, linked
         self._rows = comparison.FIRST_SLICE_ROWS
         self._lead_entries = 0  # how far beyond the end of the log the next index lies
-        self._cpu_seconds = 0.0  # of the current slice, with all its attempts
+        self._slice_seconds = 0.0  # for the current slice, with all its attempts and its pause
         self._pass_index = 0  # the end of the log when the pass began, or this member continued it
         self._leads = asyncio.Event()
 
@@ -74,9 +74,9 @@ class Comparer:
             while self._leads.is_set():
                 if not self._own.cursor:
                     self._pass_index = self._node.status().last
-                began, self._cpu_seconds = loop.time(), 0.0
+                began, self._slice_seconds = loop.time(), 0.0
                 is_under_way = await self._compare_slice(self._own.cursor or dict.fromkeys(PARTS, ""))
-                pause_seconds = began + self._cpu_seconds / comparison.CPU_SHARE - loop.time()
+                pause_seconds = began + self._slice_seconds - loop.time()
                 await asyncio.sleep(max(pause_seconds, 0 if is_under_way else PASS_PAUSE_SECONDS))
 
     async def _compare_slice(self, cursor: Cursor) -> bool:
@@ -140,7 +140,9 @@ class Comparer:
         nodes = (*(peer.node for peer in asked), self._settings.node)
         found = {node: reply for node, reply in zip(nodes, replies, strict=True) if reply and reply.node == node}
         if cpu_seconds := max(reply.cpu_seconds for reply in found.values()):
-            self._cpu_seconds += cpu_seconds + len(asked) * _CPU_SECONDS_PER_PEER
+            utilization = max(reply.utilization for reply in found.values())
+            calls_seconds = len(asked) * _CPU_SECONDS_PER_PEER
+            self._slice_seconds += comparison.slice_seconds(cpu_seconds + calls_seconds, utilization)
             self._rows = comparison.next_slice_rows(self._rows, cpu_seconds)
         return found
 

@@ -72,6 +72,7 @@ class OwnData:
         self._has_alarm = asyncio.Event()
         self._storing = asyncio.Lock()
         self._are_most_wrong = self._is_rejecting = False
+        self.utilization: Callable[[], float] = lambda: 0.0
         self.cursor: Cursor = {}
         """where the current pass continues; empty between two passes"""
 
@@ -105,7 +106,7 @@ class OwnData:
 
     async def digests(self, request: pb.SliceRequest) -> pb.SliceDigests:
         """Return the digests of a slice. They are missing unless the state was read right after the requested entry."""
-        reply = pb.SliceDigests(node=self._settings.node, differs=self.is_wrong)
+        reply = pb.SliceDigests(node=self._settings.node, differs=self.is_wrong, utilization=self.utilization())
         reading: asyncio.Future[asyncio.Future[None] | None] = self._loop.create_future()
         with self._applier.calling_at(request.index, lambda: reading.set_result(self._begin_reading(request, reply))):
             await asyncio.wait((reading,), timeout=INDEX_WAIT_SECONDS)

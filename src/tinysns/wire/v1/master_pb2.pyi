@@ -210,7 +210,7 @@ class SliceRequest(_message.Message):
     def __init__(self, cluster_id: _Optional[str] = ..., index: _Optional[int] = ..., cursor: _Optional[_Mapping[str, str]] = ..., rows: _Optional[int] = ...) -> None: ...
 
 class SliceDigests(_message.Message):
-    __slots__ = ("node", "applied_index", "is_read", "digests", "is_too_slow", "cpu_seconds", "differs")
+    __slots__ = ("node", "applied_index", "is_read", "digests", "is_too_slow", "cpu_seconds", "differs", "utilization")
     class DigestsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -225,6 +225,7 @@ class SliceDigests(_message.Message):
     IS_TOO_SLOW_FIELD_NUMBER: _ClassVar[int]
     CPU_SECONDS_FIELD_NUMBER: _ClassVar[int]
     DIFFERS_FIELD_NUMBER: _ClassVar[int]
+    UTILIZATION_FIELD_NUMBER: _ClassVar[int]
     node: int
     applied_index: int
     is_read: bool
@@ -232,7 +233,8 @@ class SliceDigests(_message.Message):
     is_too_slow: bool
     cpu_seconds: float
     differs: bool
-    def __init__(self, node: _Optional[int] = ..., applied_index: _Optional[int] = ..., is_read: _Optional[bool] = ..., digests: _Optional[_Mapping[str, PartDigest]] = ..., is_too_slow: _Optional[bool] = ..., cpu_seconds: _Optional[float] = ..., differs: _Optional[bool] = ...) -> None: ...
+    utilization: float
+    def __init__(self, node: _Optional[int] = ..., applied_index: _Optional[int] = ..., is_read: _Optional[bool] = ..., digests: _Optional[_Mapping[str, PartDigest]] = ..., is_too_slow: _Optional[bool] = ..., cpu_seconds: _Optional[float] = ..., differs: _Optional[bool] = ..., utilization: _Optional[float] = ...) -> None: ...
 
 class PartDigest(_message.Message):
     __slots__ = ("sha256", "last_key")
