@@ -1,6 +1,7 @@
 """Compares the report.json of two runs."""
 
 import json
+import textwrap
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -8,6 +9,7 @@ from typing import Any
 from rich.console import Console
 from rich.table import Table
 
+from chaos.checks.verdict import Word
 from chaos.errors import CannotRun
 from chaos.measures.bootstrap import Difference, Trend, difference
 from chaos.records.kinds import fault_name
@@ -15,6 +17,7 @@ from chaos.report.json import VERSION
 from tinysns.runtime.text_files import read_text
 
 _RATE, _BASELINE = "posts/s", "baseline, ms"
+_OF_ALL_WINDOWS = {_RATE: "posts_per_second", "without a fault, gap of writes ms": "calm_ms", _BASELINE: "bare_ms"}
 _STYLE = {Trend.BETTER: "green", Trend.WORSE: "red", Trend.NOISE: "", Trend.TOO_FEW: "dim"}
 
 Report = dict[str, Any]  # see __init__.py for its fields
@@ -35,14 +38,22 @@ def read_report(path: Path) -> Report:
 
 
 def compare(before: Report, after: Report) -> dict[str, Difference]:
-    """Compare the figures that both runs have, in the order of the first one."""
+    """Compare the figures that both runs have, in the order of the first one. Raises CannotRun."""
     old, new = _figures(before), _figures(after)
+    if not (old.keys() & new.keys()) - _OF_ALL_WINDOWS.keys():
+        raise CannotRun("these runs have no measured fault in common; repeat the first one with `sns-chaos run --plan`")
     return {name: difference(old[name], new[name], more_is_better=name == _RATE) for name in old if name in new}
 
 
-def got_worse(rows: Mapping[str, Difference]) -> bool:
-    """Check whether the service got worse. The baseline describes only the machine."""
-    return any(found.change is Trend.WORSE for name, found in rows.items() if name != _BASELINE)
+def judge(after: Report, rows: Mapping[str, Difference]) -> Word:
+    """Return the verdict of the second run, in which a regression counts like an exceeded budget."""
+    word = _verdict(after)
+    changes = (found.change for name, found in rows.items() if name != _BASELINE)  # it describes only the machine
+    return Word.TOO_SLOW if Trend.WORSE in changes and word is not Word.FAIL else word
+
+
+def _verdict(report: Report) -> Word:
+    return next((word for word in Word if word == report.get("verdict")), Word.NO_VERDICT)
 
 
 def _figures(report: Report) -> dict[str, list[float]]:
@@ -57,13 +68,17 @@ def _figures(report: Report) -> dict[str, list[float]]:
         gaps = {f"gap of {client}": ms for client, ms in (fault["downtime_ms"] | course).items()}
         for what, ms in (waits | gaps | crowd).items():
             found.setdefault(f"{name}, {what} ms", []).append(ms)
-    for name, key in (
-        (_RATE, "posts_per_second"),
-        ("without a fault, gap of writes ms", "calm_ms"),
-        (_BASELINE, "bare_ms"),
-    ):
+    for name, key in _OF_ALL_WINDOWS.items():
         found[name] = [fault[key] for fault in report["faults"]]
     return {name: [value for value in values if value] for name, values in found.items() if any(values)}
+
+
+def show_verdicts(console: Console, before: Report, after: Report) -> None:
+    """Print both verdicts, and the first reason for each."""
+    console.out(f"verdicts: {_verdict(before)} before, {_verdict(after)} after")
+    for name, report in (("before", before), ("after", after)):
+        for reason in report.get("reasons", [])[:1]:
+            console.out(textwrap.indent(f"{name}: {reason}", "  "))
 
 
 def show_comparison(console: Console, rows: Mapping[str, Difference]) -> None:

@@ -8,6 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from chaos.cli import cli
+from chaos.errors import CannotRun
 from chaos.measures.bootstrap import Trend, difference
 from chaos.report.json import VERSION
 
@@ -35,12 +36,12 @@ def test_four_values_are_too_few_to_compare() -> None:
     assert difference(waits(1, count=4), waits(2, 9)).change is Trend.TOO_FEW
 
 
-def report(path: Path, factor: float) -> str:
+def report(path: Path, factor: float, verdict: str = "pass", target: str = "available") -> str:
     """Return the result of a run with twelve kills."""
     faults = [
         {
             "kind": "kill",
-            "target": "available",
+            "target": target,
             "downtime_ms": {"writes": write, "timeline": timeline},
             "posts_per_second": 600.0 + n,
             "calm_ms": 5.0 + n / 10,
@@ -48,7 +49,8 @@ def report(path: Path, factor: float) -> str:
         }
         for n, (write, timeline) in enumerate(zip(waits(1, factor), waits(2), strict=True))
     ]
-    path.write_text(json.dumps({"version": VERSION, "faults": faults}))
+    reasons = [] if verdict == "pass" else ["[/red] h2 hangs"]
+    path.write_text(json.dumps({"version": VERSION, "verdict": verdict, "reasons": reasons, "faults": faults}))
     return str(path)
 
 
@@ -60,6 +62,36 @@ def test_the_table_and_the_exit_status_show_a_regression(tmp_path: Path) -> None
     assert timelines.endswith("no more than noise")
     assert found.exit_code == 2
     assert CliRunner().invoke(cli, ["compare", slower, one]).exit_code == 0
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "factor", "status"),
+    [
+        ("pass", "fail", 1, 1),
+        ("pass", "too slow", 1, 2),
+        ("pass", "no verdict", 1, 3),
+        ("pass", "fail", 4, 1),
+        ("pass", "no verdict", 4, 2),
+        ("fail", "pass", 1, 0),
+    ],
+)
+def test_both_verdicts_come_first_and_only_a_second_run_that_passed_is_a_success(
+    tmp_path: Path, before: str, after: str, factor: float, status: int
+) -> None:
+    files = report(tmp_path / "before.json", 1, before), report(tmp_path / "after.json", factor, after)
+    found = CliRunner().invoke(cli, ["compare", *files])
+    verdicts, reason, *_ = found.output.splitlines()
+    assert verdicts == f"verdicts: {before} before, {after} after"
+    assert reason.endswith(": [/red] h2 hangs")
+    assert found.exit_code == status
+
+
+def test_runs_without_a_common_fault_are_refused_after_their_verdicts(tmp_path: Path) -> None:
+    files = report(tmp_path / "leader.json", 1), report(tmp_path / "slave.json", 1, target="slave")
+    found = CliRunner().invoke(cli, ["compare", *files])
+    assert found.output == "verdicts: pass before, pass after\n"
+    assert isinstance(found.exception, CannotRun)
+    assert "--plan" in str(found.exception)
 
 
 def test_a_file_that_is_not_a_report_is_refused(tmp_path: Path) -> None:
