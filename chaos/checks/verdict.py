@@ -22,8 +22,9 @@ from chaos.checks.ends import Crash, crashes
 from chaos.checks.follows import check_follows
 from chaos.checks.posts import check_posts, stale_pages
 from chaos.checks.timelines import Finding
+from chaos.measures.budgets import Budget, judge_budgets
 from chaos.measures.costs import CheckedFault, Waits, measure
-from chaos.measures.old_measures import old_measures, over_budget
+from chaos.measures.old_measures import old_measures
 from chaos.measures.waits import Client
 from chaos.records.counts import counted
 from chaos.records.history import Histories
@@ -54,6 +55,7 @@ class Verdict:
     between_faults: tuple[Waits, ...]
     stopped_followers: tuple[str, ...]  # a sentence for each of their first wrong posts
     crashes: tuple[Crash, ...]
+    budgets: tuple[Budget, ...]
 
 
 def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
@@ -79,7 +81,8 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
         *(crash.sentence for crash in crashed),
     )
     waits_ms = {checked.fault.window: checked.waits.longest_ms.get(Client.WRITES, 0) for checked in faults}
-    slow = tuple(over_budget(plan.budgets_ms, old_measures(faults, seen, record.began_ns)))
+    budgets = judge_budgets(plan, old_measures(faults, seen, record.began_ns))
+    slow = [problem for budget in budgets for problem in budget.problems]
     missing = coverage_gaps(plan, record, seen, posts, waits_ms)
     word = Word.FAIL if failures else Word.TOO_SLOW if slow else Word.NO_VERDICT if missing else Word.PASS
     return Verdict(
@@ -95,6 +98,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
         between_faults=between,
         stopped_followers=stopped,
         crashes=crashed,
+        budgets=budgets,
     )
 
 

@@ -1,4 +1,4 @@
-"""The measures of `--budget`, and of the keys that report.json has only for existing programs. No page shows them.
+"""The gaps that budgets.py judges, and the measures that report.json has only for existing programs.
 
 Programs depend on their meaning, so do not change it. For anything new, use costs.py.
 
@@ -87,19 +87,6 @@ def old_measures(faults: Iterable[CheckedFault], seen: Histories, began_ns: int)
             crowd_before_ms=crowd.around(window_ns, asked_ns, end_ns)[0],
         )
         healthy_ns = end_ns
-
-
-def over_budget(budgets_ms: Mapping[str, float], faults: Iterable[OldMeasures]) -> Iterator[str]:
-    """Yield a sentence for each exceeded budget. The wait of the baseline's client does not count against it."""
-    for old in faults if budgets_ms else ():
-        fault, crowd = old.checked.fault, old.checked.waits.crowd_ms
-        of_library_ms = [ms for client, ms in old.gaps_ms.items() if client is not Client.COURSE]
-        gap_ms = max((*of_library_ms, crowd.last if crowd else 0))
-        if (budget_ms := budgets_ms.get(fault.kind, 0)) and gap_ms - fault.baseline_wait_ms > budget_ms:
-            yield (
-                f"window {fault.window}, {fault.label}: a client had a gap of {gap_ms:.0f} ms,"
-                f" the budget is {budget_ms:.0f} ms"
-            )
 
 
 def gaps_ms(successes_ns: _Successes, begin_ns: int, end_ns: int) -> ByClient:

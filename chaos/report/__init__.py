@@ -7,7 +7,7 @@ It is named after the start of the run. The link `latest` beside it points to th
 
     report.html            the report for people: one file that works offline
     report.json            the report for programs, described below
-    junit.xml              for CI servers: a test for each fault, each guarantee, and the verdict
+    junit.xml              for CI servers: a test for each fault, guarantee and budget, and the verdict
     plan.json              `seed`, `window_seconds`, `budgets_ms` by kind of fault, and `steps` (records/plan.py)
     run.jsonl              what the runner did and saw (records/record.py)
     history/NAME.jsonl     what one client did and saw (records/history.py). NAME is writer-N, probe-N, follower-N,
@@ -27,6 +27,7 @@ Terms
     downtime   from a kill until the probe's first later post is acknowledged, or has arrived (measures/downtime.py)
     wait       from the start of any call or post until its answer or arrival
     gap        the time between two successes of one client, including its own interval
+    net gap    what a budget limits: the longest gap, minus the delay of the machine (measures/budgets.py)
     sham       signal 0, sent just before each fault and measured like it
     baseline   a gRPC server that stores nothing, called and killed beside the service
     summary    an object with `runs`, `min`, `p50`, `p99` and `max`
@@ -44,6 +45,9 @@ report.json
     verdict, reasons          "pass", "fail", "too slow" or "no verdict"; a sentence for each reason
     summary, warning          the first lines of the report; its warning (empty: none)
     downtime                  the figures of the page's tables, by row (rows.py; docs/chaos.md has an example)
+    budgets                   for each `kind` of fault that has a budget or was measured: `limit_ms` (null: none), the
+                              largest net gap as `measured_ms` with its `window` (null: not measured), and the `result`:
+                              "held", "exceeded", "not checked" or "no limit"
     too_busy                  whether a tenth of the shams were as slow as the median kill of the leader
     checks                    the guarantees: `name`, `title` (for people), `looked_at` (the amount of data; empty:
                               none), `problem` (empty: passed; else one or more lines) and `needs` (what a run must have
@@ -92,6 +96,7 @@ Each of `faults` has:
     clock_error_ms            the most by which both can be wrong
     longest_ms, control_ms    the longest wait by client; that in an equally long time before (empty: the previous
                               fault was too close)
+    net_gap_ms                the net gap, rounded up (null: not measured)
     steps_ms                  from the signal until the fault was `noticed`, a leader was `elected`, and a new post was
                               `acknowledged` (null: no election)
     in_flight                 the posts that waited for their acknowledgement at the signal

@@ -1,4 +1,4 @@
-"""Prints the report on a terminal: the checks, one table, and the verdict."""
+"""Prints the report on a terminal: the checks and budgets, one table, and the verdict."""
 
 import textwrap
 from collections.abc import Iterator, Sequence
@@ -10,12 +10,13 @@ from rich.padding import Padding
 from rich.text import Text
 
 from chaos.checks.verdict import Word
+from chaos.measures.budgets import BudgetResult
 from chaos.measures.waits import Client
 from chaos.records.counts import counted
 from chaos.report.contents import Run
 from chaos.report.guarantees import Check, checks
 from chaos.report.summary import summary
-from chaos.report.tables import NAMES, PROBED, UNIT, Cell, by_measure
+from chaos.report.tables import NAMES, NET_GAP, PROBED, UNIT, Cell, budget_line, by_measure
 
 _COLOURS = {Word.PASS: "green", Word.FAIL: "red"}
 _INDENT = "    "
@@ -26,6 +27,9 @@ def show(console: Console, run: Run) -> None:
     """Print the checks, what each fault cost, and the verdict. Text from the run is never read as markup."""
     for check in checks(run):
         console.print(_check(check), soft_wrap=True)
+    for budget in (one for one in run.verdict.budgets if one.limit_ms):
+        style = "red" if budget.result is BudgetResult.EXCEEDED else ""
+        console.print(Text(f"{budget.result}  {budget_line(budget)}", style=style), soft_wrap=True)
     if (table := _table(run)).row_count:
         console.print()
         console.print(table)
@@ -74,6 +78,10 @@ def _notes(run: Run) -> Iterator[str]:
         yield f"The crowd's figure is the longest wait of any of its {counted(run.seen.crowd_size, 'client')}."
     if run.clock_error_ms:
         yield f"Kill times are accurate to {run.clock_error_ms:.1f} ms."
+    if free := [f"{one.name}={one.worst.whole_ms}" for one in run.verdict.budgets if one.worst and not one.limit_ms]:
+        yield f"Largest net gaps in ms, for --budget: {', '.join(free)}."
+    if any(one.limit_ms for one in run.verdict.budgets):
+        yield NET_GAP
     if run.load_note:
         yield run.load_note
 

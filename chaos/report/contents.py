@@ -18,6 +18,7 @@ from pathlib import Path
 import numpy
 
 from chaos.checks.verdict import Verdict, check_run
+from chaos.measures.budgets import budget_warnings
 from chaos.measures.costs import CheckedFault
 from chaos.measures.downtime import NEVER, NS_PER_MS
 from chaos.measures.old_measures import OldMeasures, old_measures
@@ -62,7 +63,7 @@ class Run:
 
     @cached_property
     def old_measures(self) -> list[OldMeasures]:
-        """The measures that report.json keeps for existing programs. No page shows them."""
+        """The measures that report.json keeps for existing programs."""
         return list(old_measures(self.verdict.faults, self.seen, self.record.began_ns))
 
     @cached_property
@@ -114,7 +115,7 @@ class Run:
     @property
     def warning(self) -> str:
         """What the reader must know beside the verdict, and what to do. Empty if there is nothing."""
-        return " ".join(filter(None, (self._slow_hosts_warning, self._busy_warning)))
+        return " ".join(filter(None, (*budget_warnings(self.plan), self._slow_hosts_warning, self._busy_warning)))
 
     @property
     def _slow_hosts_warning(self) -> str:

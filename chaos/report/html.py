@@ -41,6 +41,7 @@ def write_html(run: Run) -> None:
         summary=summary(run),
         bold_figures=_bold_figures,
         checks=checks(run),
+        net_gaps={gap.fault.window: gap for budget in run.verdict.budgets for gap in budget.gaps},
         tables=tables,
         Client=Client,
         recovery=recovery,

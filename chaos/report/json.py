@@ -6,6 +6,7 @@ from dataclasses import asdict
 
 from chaos.checks.timelines import Finding
 from chaos.measures import old_measures as old
+from chaos.measures.budgets import Budget, net_gap
 from chaos.measures.downtime import NS_PER_MS
 from chaos.measures.waits import ByClient, Client
 from chaos.report.contents import Run
@@ -27,6 +28,7 @@ def write_json(run: Run) -> None:
         "reasons": verdict.reasons,
         "summary": summary(run),
         "downtime": {name: asdict(row) for name, row in run.rows.items()},
+        "budgets": [_budget(budget) for budget in verdict.budgets],
         "too_busy": run.is_too_busy,
         "warning": run.warning,
         "acknowledged": delivered.acknowledged,
@@ -92,6 +94,16 @@ def _rounded(found: ByClient) -> dict[Client, float]:
     return {client: round(ms, 3) for client, ms in found.items()}
 
 
+def _budget(budget: Budget) -> dict[str, object]:
+    return {
+        "kind": budget.kind,
+        "limit_ms": budget.limit_ms or None,
+        "measured_ms": budget.worst.whole_ms if budget.worst else None,
+        "window": budget.worst.fault.window if budget.worst else None,
+        "result": str(budget.result),
+    }
+
+
 def _crowd(run: Run, measured: Sequence[old.OldMeasures]) -> dict[str, object]:
     before = old.crowd_summaries(one.crowd_before_ms for one in measured)
     return {
@@ -120,6 +132,7 @@ def _fault(run: Run, measures: old.OldMeasures) -> dict[str, object]:
         "steps_ms": asdict(checked.steps) if checked.steps else None,
         "longest_ms": _rounded(measures.longest_ms),
         "control_ms": _rounded(measures.control_ms),
+        "net_gap_ms": gap.whole_ms if (gap := net_gap(measures)) else None,
         "in_flight": checked.in_flight,
         "downtime_ms": {
             "writes": gaps_ms.get(Client.WRITES, 0),

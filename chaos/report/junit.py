@@ -1,11 +1,13 @@
-"""Writes junit.xml, the report for CI servers: one test for each fault and each guarantee, and one for the run."""
+"""Writes junit.xml, the report for CI servers: one test for each fault, guarantee and budget, and one for the run."""
 
 from junitparser import Error, Failure, JUnitXml, Skipped, TestCase, TestSuite
 
 from chaos.checks.verdict import Word
+from chaos.measures.budgets import BudgetResult
 from chaos.measures.waits import Client
 from chaos.report.contents import Run
 from chaos.report.guarantees import checks
+from chaos.report.tables import budget_line
 
 
 def write_junit(run: Run) -> None:
@@ -26,6 +28,14 @@ def write_junit(run: Run) -> None:
             case.result = [Failure(check.problem)]
         elif not check.looked_at:
             case.result = [Skipped(f"this check needs {check.needs}")]
+        suite.add_testcase(case)
+    for budget in (one for one in verdict.budgets if one.limit_ms):
+        case = TestCase(f"budget of {budget.kind}", "chaos.budgets")
+        case.system_out = f"{budget.result}: {budget_line(budget)}"
+        if budget.problems:
+            case.result = [Failure("; ".join(budget.problems))]
+        elif budget.result is BudgetResult.NOT_CHECKED:
+            case.result = [Skipped("no fault of this kind was measured")]
         suite.add_testcase(case)
     whole = TestCase("verdict", "chaos")
     if verdict.word in (Word.FAIL, Word.TOO_SLOW):

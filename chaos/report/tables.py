@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from chaos.measures.budgets import Budget
 from chaos.measures.recovery import Outcome
 from chaos.measures.waits import Client
 from chaos.records.counts import counted
@@ -18,6 +19,11 @@ NAMES = {
 PROBED = (Client.WRITES, Client.TIMELINE, Client.COURSE)  # the kinds that have a downtime
 _MAX_WORST = 3  # faults on the first screen, apart from kills
 UNIT = "ms: median (maximum)"
+NET_GAP = (
+    "A budget limits the net gap: the longest time between two successes of a Python client, minus this machine's own"
+    " delay. It can exceed the downtime, because it covers the whole recovery, logins, and each client's pause between"
+    " calls (up to 50 ms)."
+)
 
 Rows = Mapping[str, Row]
 
@@ -101,6 +107,12 @@ def crowd_waits(rows: Rows, size: int) -> Table:
         ("times", "median client", "last client"),
         lines,
     )
+
+
+def budget_line(budget: Budget) -> str:
+    """Return the limit and the measured value, for formats without a table of budgets."""
+    measured = f"{budget.worst.whole_ms} ms in {budget.worst.place}" if budget.worst else "no such fault"
+    return f"budget of {budget.name}: limit {budget.limit_ms:.10g} ms, measured {measured}"
 
 
 def _recovery(row: Row, kind: Client) -> tuple[str, ...]:

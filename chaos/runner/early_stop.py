@@ -30,9 +30,9 @@ class EarlyStop:
             if lost := follower.lost(acknowledged, authors):
                 return f"{follower.name} skipped the acknowledged post at position {min(lost)}"
         budget_ms = self._budgets_ms.get(fault.kind, 0)
-        if budget_ms and fault.asked_ns and (waited_ms := self._longest_ms(fault)) - fault.baseline_wait_ms > budget_ms:
-            kind = kind_name(fault.kind)
-            return f"a client had a gap of {waited_ms:.0f} ms, and the budget of {kind} is {budget_ms:.0f} ms"
+        if budget_ms and fault.asked_ns and self._longest_ms(fault) - fault.baseline_wait_ms > budget_ms:
+            # No figure: the verdict measures more clients, so the report would have two for one fault.
+            return f"window {fault.window} exceeded the budget of {kind_name(fault.kind)}"
         return ""
 
     def _longest_ms(self, fault: FaultRecord) -> float:

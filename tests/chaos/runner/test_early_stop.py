@@ -58,9 +58,8 @@ def test_a_post_may_be_delivered_before_it_is_acknowledged(healthy: Path) -> Non
 def test_a_wait_over_the_budget_of_the_fault_is_too_long(folder: Path) -> None:
     for number, at_ms in enumerate((290, 295, 450, 455, 1000), 1):
         posts(folder, number, at_ms * MS)
-    assert EarlyStop(folder, {"kill": 600, "pause": 1}).why_stop(FAULT) == ""
-    said = EarlyStop(folder, {"kill": 100}).why_stop(FAULT)
-    assert said == "a client had a gap of 545 ms, and the budget of kill is 100 ms"
+    assert EarlyStop(folder, {"kill": 545, "pause": 1}).why_stop(FAULT) == ""
+    assert EarlyStop(folder, {"kill": 544}).why_stop(FAULT) == "window 1 exceeded the budget of kill"
 
 
 def test_a_fault_that_was_not_injected_causes_no_wait(healthy: Path) -> None:
