@@ -39,6 +39,10 @@ class Row:
     recovery: Mapping[Client, Mapping[Outcome, int]] = field(default_factory=dict)
     crowd_ms: Mapping[str, Figure] = field(default_factory=dict)  # the longest waits of its "median" and "last" client
 
+    @property
+    def is_recovery_judged(self) -> bool:
+        return any(outcome is not Outcome.TOO_SHORT for counts in self.recovery.values() for outcome in counts)
+
 
 def rows(faults: Sequence[CheckedFault], between: Sequence[Waits], baseline_ms: Sequence[float]) -> dict[str, Row]:
     """Return the rows by name: the kills of the leader, the other faults, and those for comparison."""

@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from chaos.checks.verdict import Word
 from chaos.errors import RUNNER_FAILED
-from chaos.measures.recovery import Outcome
+from chaos.measures.recovery import MIN_SECONDS, Outcome
 from chaos.measures.waits import Client
 from chaos.report.contents import Run, duration
 from chaos.report.rows import LEADER_KILLS, NO_FAULT
@@ -57,12 +57,14 @@ def _result(run: Run) -> str:
 def _headline(run: Run) -> str:
     if not run.verdict.faults:
         return "No fault was injected."
-    if LEADER_KILLS in run.rows and (kills := run.rows[LEADER_KILLS].downtime_ms.get(Client.WRITES)):
+    faults, sentences = faults_of(run.rows), []
+    kills = faults[LEADER_KILLS].downtime_ms.get(Client.WRITES) if LEADER_KILLS in faults else None
+    if (worst := max(_longest(run, faults), default=None)) and (len(faults) > 1 or not kills):
+        sentences.append(f"The worst fault was {worst.row}: {worst}.")
+    if kills:
         median = f" (median of {kills.samples})" if kills.samples > 1 else ""
-        return f"After a kill of the leader, writers waited {duration(kills.median)}{median}."
-    if worst := max(_longest(run, faults_of(run.rows)), default=None):
-        return f"The worst fault was {worst.row}: {worst}."
-    return "No fault was measured."
+        sentences.append(f"After a kill of the leader, writers waited {duration(kills.median)}{median}.")
+    return " ".join(sentences) or "No fault was measured."
 
 
 def _remarks(run: Run) -> Iterator[str]:
@@ -72,6 +74,7 @@ def _remarks(run: Run) -> Iterator[str]:
         return
     yield from _never_continued(run)
     yield from _not_recovered(run)
+    yield from _not_judged(run)
     if (longest := _standing_out(run, faults_of(run.rows))) and str(longest) not in _headline(run):
         yield f"While the cluster recovered from {longest.row}, {longest}."
     if longest := _standing_out(run, [NO_FAULT]):
@@ -96,6 +99,13 @@ def _not_recovered(run: Run) -> Iterator[str]:
         kinds = {NAMES[kind] for _, kind in found}
         clients = kinds.pop() if len(kinds) == 1 else "some clients"
         yield f"{clients.capitalize()} did not recover while these faults lasted: {', '.join(dict(found))}."
+
+
+def _not_judged(run: Run) -> Iterator[str]:
+    lasting = {name: row for name, row in run.rows.items() if row.recovery}
+    if names := [name for name, row in lasting.items() if not row.is_recovery_judged]:
+        which = f" for {', '.join(names)}" if len(names) < len(lasting) else ""
+        yield f"Recovery was not judged{which}: that needs faults of {MIN_SECONDS:g} s, so raise --window-seconds."
 
 
 def _standing_out(run: Run, names: Iterable[str]) -> _Longest | None:

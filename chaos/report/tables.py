@@ -116,6 +116,8 @@ def budget_line(budget: Budget) -> str:
 
 
 def _recovery(row: Row, kind: Client) -> tuple[str, ...]:
+    if not row.is_recovery_judged:  # the summary says so once
+        return ()
     counts: Mapping[Outcome, int] = row.recovery.get(kind, {})
     notes = tuple(outcome if count == row.times else f"{count} x {outcome}" for outcome, count in counts.items())
     if kind is Client.COURSE and Outcome.NOT_RECOVERED in counts and row.on_router_host:

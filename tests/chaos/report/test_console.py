@@ -15,6 +15,7 @@ from chaos.report.console import show
 from chaos.report.contents import Run
 from chaos.report.rows import NO_FAULT, Figure, Row
 from chaos.report.summary import summary
+from chaos.report.tables import faults_of
 from tests.chaos.factories import PLAN, RECORD, SEEN, append, write_run
 from tests.chaos.lasting_run import simulate_lasting
 from tests.chaos.runs import unpack
@@ -52,7 +53,15 @@ def test_a_run_with_kills_a_lasting_fault_and_a_crowd_has_checks_one_table_and_t
     for name, measure in (("kill of leader", "downtime_ms"), ("pause of leader", "longest_wait_ms")):
         row = run.rows[name]
         assert [name, "1", *(str(getattr(row, measure)[kind]) for kind in kinds), str(row.crowd_ms["last"])] in lines
-    assert lines.count(["too short to tell"]) == lines.count(["1 x disconnected"]) == 1
+    assert lines.count(["1 x disconnected"]) == 1
+
+
+def test_the_headline_names_the_worst_fault_before_the_kill_of_the_leader(tmp_path: Path) -> None:
+    run = build(unpack("current", tmp_path))
+    waits = ((figure.max, name) for name, row in faults_of(run.rows).items() for figure in row.longest_wait_ms.values())
+    ms, worst = max(waits)
+    assert worst != "kill of leader"
+    assert re.fullmatch(rf"The worst fault was {worst}: .* {ms:,} ms\. After a kill of the leader, .*", summary(run)[1])
 
 
 def test_a_run_with_only_kills_has_only_downtimes(tmp_path: Path) -> None:
@@ -63,8 +72,15 @@ def test_a_run_with_only_kills_has_only_downtimes(tmp_path: Path) -> None:
 
 def test_a_run_with_only_lasting_faults_has_only_longest_waits(tmp_path: Path) -> None:
     simulate_lasting(tmp_path)
-    names = [line[0] for line in table(build(tmp_path))[:4]]
-    assert names == ["Longest wait", "partition of leader", "too short to tell", "no fault"]
+    names = [line[0] for line in table(build(tmp_path))[:3]]
+    assert names == ["Longest wait", "partition of leader", "no fault"]
+
+
+def test_a_run_with_short_faults_says_once_that_recovery_was_not_judged(tmp_path: Path) -> None:
+    simulate_lasting(tmp_path, windows=2)
+    for text in (printed(build(tmp_path)), (tmp_path / "report.html").read_text()):
+        assert text.count("not judged") == 1
+        assert "too short to tell" not in text
 
 
 def test_the_widest_rows_fit_into_80_columns_without_a_cut_word_or_figure() -> None:

@@ -84,7 +84,9 @@ def test_the_sentences_and_the_table_say_what_happened(run: tuple[Raw, str], pag
     assert "Ansible and SSH were not used" in place
     assert verdict == "Passed: 3 faults, and no acknowledged post was lost."
     kills = raw.waits([fault["signal_ns"] for fault in raw.faults[:2]])
-    assert headline == f"After a kill of the leader, writers waited {kills[0].split()[0]} ms (median of 2)."
+    worst, _, of_leader = headline.partition(". ")
+    assert re.fullmatch(r"The worst fault was kill of (leader|router): one .* took [\d,.]+ m?s", worst)
+    assert of_leader == f"After a kill of the leader, writers waited {kills[0].split()[0]} ms (median of 2)."
 
     assert page.value("document.querySelector('#first').getBoundingClientRect().bottom") < _HEIGHT
     cells = page.value("[...document.querySelectorAll('#first tr')].map(row => [...row.cells].map(e => e.innerText))")
