@@ -4,6 +4,7 @@
 # The roles do not check their settings again, because preflight.yml has done it.
 - name: Install the release and the certificates
   hosts: taking_part
+  vars_files: ../../roles/pki/vars/main.yml
   gather_facts: false
   become: true
   tasks:
@@ -66,6 +67,7 @@
 
 - name: Flush the new files to disk, and remove a router that has moved
   hosts: taking_part
+  vars_files: ../../roles/cluster/vars/main.yml
   gather_facts: false
   any_errors_fatal: true
   max_fail_percentage: 0

@@ -2,6 +2,7 @@
 # A part of rotate_certificates.yml.
 - name: Take one step of the certificate rotation
   hosts: taking_part
+  vars_files: ../../roles/pki/vars/main.yml
   gather_facts: false
   any_errors_fatal: true
   max_fail_percentage: 0

@@ -95,6 +95,7 @@ class StandIns:
         variables = {f"ANSIBLE_{kind.upper()}_PLUGINS": str(PLUGINS / kind) for kind in ("callback", "connection")}
         variables |= {"STAND_IN_FOLDER": str(folder), "ANSIBLE_LOCAL_TEMP": str(self.folder / "temporary")}
         variables["ANSIBLE_REMOTE_TMP"] = str(self.folder / "modules")  # for localhost, whose user may have no home
+        variables["ANSIBLE_PRIVATE_ROLE_VARS"] = "true"  # the stricter mode; tests in a lab have the default
         variables["ANSIBLE_CONFIG"] = str(REPOSITORY / "ansible.cfg")
         outcome = play(str(REPOSITORY / playbook), *words, folder=current, environment=os.environ | variables)
         return Run.read(outcome, folder)
