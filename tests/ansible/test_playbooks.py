@@ -128,6 +128,7 @@ def test_a_deploy_restarts_each_outdated_slave_once_and_the_leader_last(tmp_path
     assert f"sns-chaos run -i {tmp_path}/hosts.yml --allow c1\n" in run.outcome.output
     plays = Counter(re.findall(r"^PLAY \[(.*)\]", run.outcome.output, re.MULTILINE))
     assert [times for times in plays.values() if times > 1] == [len(restarts)], plays
+    assert not re.findall(r"(?m)^PLAY \[.*\n(?!\nTASK)", run.outcome.output), "these plays do nothing"
 
 
 @pytest.mark.usefixtures("each_ansible")
