@@ -71,6 +71,8 @@ def down(lab: Lab) -> None:
 
 def purge(lab: Lab) -> None:
     """Remove the hosts, and everything else that the lab has created."""
+    for base in image.own_folders(lab):
+        _check_unused(lab, base, "delete")
     _end_hosts(lab)
     _report_kept(state.remove_all(lab))
     print("lab: purged")
@@ -199,8 +201,12 @@ def _check_replaceable(lab: Lab, base: Path) -> None:
     """Raise LabError if another lab owns this root file system, or runs on it."""
     if lab.base_is_borrowed:
         raise LabError(f"LAB_BASE: {base} is missing or outdated; run `lab/hosts up` without LAB_BASE first")
+    _check_unused(lab, base, "rebuild")
+
+
+def _check_unused(lab: Lab, base: Path, action: str) -> None:
     if others := disks.labs_running_on(base) - {lab.prefix}:
-        raise LabError(f"cannot rebuild {base}: another lab runs on it; run `LAB_PREFIX={min(others)} lab/hosts down`")
+        raise LabError(f"cannot {action} {base}: another lab runs on it; run `LAB_PREFIX={min(others)} lab/hosts down`")
 
 
 def _remove_hosts(lab: Lab) -> None:

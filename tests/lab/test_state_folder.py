@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
-from tinylab import commands, machine, state
+from tinylab import commands, disks, machine, state
 from tinylab.process import LabError
 from tinylab.settings import Lab, from_environment
 
@@ -58,6 +58,23 @@ def test_down_and_purge_keep_and_name_the_files_of_the_user(lab: Lab, capsys: py
     commands.purge(lab)
     assert files(lab) == of_user | {"base-copy/.lab-recipe", "base-copy/etc/os-release"}
     assert named(lab, capsys.readouterr().out) == sorted(("base-copy", *OF_USER, *OF_USER_AMONG_HOSTS))
+
+
+@pytest.mark.parametrize("base", ["base", "base-trixie"])
+def test_purge_changes_nothing_while_another_lab_runs_on_its_root_file_system(
+    lab: Lab, monkeypatch: pytest.MonkeyPatch, base: str
+) -> None:
+    write(lab, (*OF_HOSTS, *OF_LAB))
+    write(lab, (f"{base}/.lab-recipe", f"{base}/etc/os-release"), "ID=debian\nVERSION_CODENAME=trixie\n")
+    before, running = files(lab), {lab.prefix, "other"}
+    monkeypatch.setattr(disks, "labs_running_on", lambda folder: running if folder.name == base else set())
+    with pytest.raises(LabError, match="LAB_PREFIX=other lab/hosts down"):
+        commands.purge(lab)
+    assert files(lab) == before
+
+    running.remove("other")
+    commands.purge(lab)
+    assert not lab.state.exists()
 
 
 @pytest.mark.parametrize("file", ["pki/ca.key", "id_ed25519.pub", "dial.py", "hosts/h1/data/plan", "base/plan"])
