@@ -17,6 +17,7 @@ from chaos.hosts.inventory import InventoryHost
 from chaos.hosts.remotes import Remote, RemoteError, Remotes
 from chaos.hosts.status import ClusterView
 from chaos.records.kinds import Target
+from tinysns.local import keeper
 
 FOLDER = "/run/sns-chaos"  # for the scripts that undo faults; each removes itself
 DO_SECONDS = 60.0  # to inject a fault; a busy host needs long to fill a disk
@@ -31,11 +32,12 @@ start_timer() {
 }
 stop_timer() { systemctl stop "$name.timer"; }
 """
-# A later fault writes another pid, so the timer of an earlier one has no effect.
+# The timer exits once its file is gone or has the pid of a later fault. `cluster` lets the playground's keeper kill it.
 _PLAYGROUND_TIMER = """\
 start_timer() {
   echo $$ > "$folder/$name.timer"
-  (sleep "$seconds"; test "$(cat "$folder/$name.timer")" = $$ && sh "$folder/$name.sh") </dev/null >/dev/null 2>&1 &
+  timer='for _ in $(seq 0 "$1"); do sleep 1; test "$(cat "$2.timer")" = "$3" || exit; done; sh "$2.sh"'
+  env "$cluster" sh -c "$timer" "$name" "${seconds%.*}" "$folder/$name" $$ </dev/null >/dev/null 2>&1 &
 }
 stop_timer() { rm -f "$folder"/$name.timer; }
 """
@@ -184,6 +186,7 @@ def folder_of(host: InventoryHost) -> str:
 
 def _run(remote: Remote, script: str, limit_seconds: float, **variables: str) -> list[str]:
     """Run one of the scripts of this module as root, and return the lines of its output. Raises RemoteError."""
+    variables["cluster"] = f"{keeper.VARIABLE}={remote.host.playground}"
     values = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
     timer = _PLAYGROUND_TIMER if remote.host.playground else _SYSTEMD_TIMER
     output = remote.as_root(f"folder={folder_of(remote.host)} {values}\n{timer}{script}", seconds=limit_seconds)

@@ -2,6 +2,9 @@
 
 import re
 import subprocess
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, ClassVar, cast
 
@@ -14,6 +17,8 @@ from chaos.hosts.remotes import RemoteError
 from chaos.records.kinds import Target
 from tests.chaos.fake_hosts import FakeHosts, cluster
 from tests.namespaces import unshare
+from tests.waiting import until
+from tinysns.local import keeper
 
 pytestmark = pytest.mark.seconds
 
@@ -86,6 +91,49 @@ def test_the_next_runner_undoes_the_faults_of_a_dead_one(fault: Mark) -> None:
     assert undo_all(FakeHosts()) == ["mark-standby on h1 was undone"]
     assert not (fault.folder / "mark").exists()
     assert undo_all(FakeHosts()) == []
+
+
+@pytest.fixture
+def playground(fault: Mark, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeHosts]:
+    """Hosts without systemd. All that they start inherits a variable, by which `leftovers` finds it."""
+    hosts = FakeHosts()
+    hosts.host = replace(hosts.host, playground=str(fault.folder))
+    monkeypatch.setattr(Mark, "folder", fault.folder / "h1/chaos")
+    fault.folder.mkdir(parents=True)
+    monkeypatch.setenv("STARTED_BY", hosts.host.playground)
+    yield hosts
+    keeper.kill_all(hosts.host.playground, "STARTED_BY")
+
+
+def leftovers(hosts: FakeHosts) -> list[str]:
+    found = []
+    for file in Path("/proc").glob("[0-9]*/environ"):
+        with suppress(OSError):  # the process has exited, or belongs to another user
+            if f"STARTED_BY={hosts.host.playground}\0".encode() in file.read_bytes():
+                found.append(file.parent.name)
+    return found
+
+
+@pytest.mark.parametrize("end", ["revert", "next runner", "playground stops"])
+def test_the_undo_timer_of_a_playground_does_not_outlive_its_fault(
+    fault: Mark, playground: FakeHosts, end: str
+) -> None:
+    victim = fault.choose(cluster(), 0.0)
+    for _ in range(2):  # the second timer replaces the first
+        fault.inject(playground, victim, undo_seconds=1800)
+    assert leftovers(playground)
+    if end == "revert":
+        fault.revert(playground, victim)
+    elif end == "next runner":
+        undo_all(playground)
+    else:
+        keeper.kill_all(playground.host.playground)
+    until(lambda: not leftovers(playground), "the timer has exited")
+
+
+def test_the_undo_timer_of_a_playground_undoes_the_fault_of_a_dead_runner(fault: Mark, playground: FakeHosts) -> None:
+    fault.inject(playground, fault.choose(cluster(), 0.0), undo_seconds=2)
+    until(lambda: not (fault.folder / "mark").exists() and not leftovers(playground), "the fault is undone")
 
 
 def test_a_host_that_does_not_support_a_fault_reports_why(fault: Mark, monkeypatch: pytest.MonkeyPatch) -> None:
