@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tinysns.runtime import recent_log
 
 CRASHES = """
@@ -168,3 +170,15 @@ def test_another_destination_gets_no_priorities(tmp_path: Path) -> None:
         lines = standard_error("run/another/stdout")
     assert b"INFO master test: failover" in lines
     assert not [line for line in lines if line.startswith((b"<3>", b"<4>", b"<6>"))]
+
+
+@pytest.mark.parametrize(("level", "has_info", "is_ignored"), [("warning", False, False), ("loud", True, True)])
+def test_a_variable_sets_the_log_level_and_a_typo_stops_no_process(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, level: str, has_info: bool, is_ignored: bool
+) -> None:
+    monkeypatch.setenv("TINYSNS_LOG", level)
+    with contextlib.chdir(tmp_path):
+        lines = standard_error("run/another/stdout")
+    assert b"WARNING master test: warning said" in lines
+    assert (b"INFO master test: failover" in lines) == has_info
+    assert any(b"ignoring TINYSNS_LOG='loud'" in line for line in lines) == is_ignored

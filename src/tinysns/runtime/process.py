@@ -111,11 +111,15 @@ def set_up_logging(name: str) -> None:
         handler = _JournalHandler()
         journal.capture_tracebacks()
         logging.captureWarnings(True)
+    wanted = os.environ.get("TINYSNS_LOG") or "INFO"
+    level = logging.getLevelNamesMapping().get(wanted.upper())
     logging.basicConfig(
         handlers=[handler],
-        level=os.environ.get("TINYSNS_LOG", "INFO"),
+        level=logging.INFO if level is None else level,
         format=f"%(levelname)s {name} %(name)s: %(message)s",
     )
+    if level is None:  # a typo must not keep a master from starting
+        log.warning("ignoring TINYSNS_LOG=%r: set it to DEBUG, INFO, WARNING or ERROR", wanted)
     # gRPC writes a traceback for each unexpected error of a handler, which a client may be able to repeat.
     grpc_log = logging.getLogger("grpc._cython.cygrpc")
     grpc_log.addFilter(_is_not_a_failed_send)  # first, so that such lines do not use up the limit
