@@ -42,6 +42,7 @@ Right: TypeAlias = Callable[..., Any]
 LOST_POST, REPEATED_POST = 5, 10  # of -w1
 SKIPPED_POST = 300  # of -w1; before it, all timelines are long open
 DROPPED_POST = 2  # of -c5, which no course client follows
+FAILOVER_DELAY_SECONDS = 6
 RUNS = "runs"  # the runner's --output, in the cluster's folder
 CRASHED = "crashed.json"  # in the cluster's folder: the kind, host and pid of the process that a bug has ended
 LAST_WORDS = "a planted bug"  # in the last log line of that process
@@ -364,6 +365,16 @@ def _crash_once(kind: str) -> None:
 
 
 # -- slow masters, which break no claim --------------------------------------------------------------------------------
+
+
+@bug("master", f"{_REPLICA}._on_event")
+def slow_failover(right: Right, self: Replica, event: object) -> None:
+    """Propose no write for a while after a failover. The restarted master waits too, or clients would move to it."""
+    if type(event).__name__ == "Elected" and (event.lost or is_successor("master")):
+        if self._proposing:
+            self._proposing.cancel()
+        self._proposing = self._loop.call_later(FAILOVER_DELAY_SECONDS, self._propose)
+    right(self, event)
 
 
 @bug("master", _APPLY)

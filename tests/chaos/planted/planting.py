@@ -38,6 +38,14 @@ def bug(kind: str, method: str) -> Callable[[Callable[..., Any]], Bug]:
     return functools.partial(Bug, kind, method)
 
 
+def variables_for(bugs: Sequence[Bug]) -> dict[str, str]:
+    """Return the environment variables with which servers have these bugs."""
+    return {
+        _VARIABLE: " ".join(f"{one.wrong.__module__}:{one.wrong.__name__}" for one in bugs),
+        "PYTHONPATH": os.pathsep.join(filter(None, (*map(str, _PATHS), os.environ.get("PYTHONPATH")))),
+    }
+
+
 @contextmanager
 def cluster_with(bugs: Sequence[Bug], folder: Path, hosts: int = 3, **options: Any) -> Iterator["LocalCluster"]:
     """Provide a cluster that is ready for clients, and whose servers have these bugs."""
@@ -45,11 +53,7 @@ def cluster_with(bugs: Sequence[Bug], folder: Path, hosts: int = 3, **options: A
 
     from tinysns.local.local_cluster import LocalCluster
 
-    variables = {
-        _VARIABLE: " ".join(f"{one.wrong.__module__}:{one.wrong.__name__}" for one in bugs),
-        "PYTHONPATH": os.pathsep.join(filter(None, (*map(str, _PATHS), os.environ.get("PYTHONPATH")))),
-    }
-    with patch.dict(os.environ, variables):
+    with patch.dict(os.environ, variables_for(bugs)):
         cluster = LocalCluster(folder, hosts, **options)  # it copies the environment
     with cluster:
         cluster.start()
