@@ -1,4 +1,4 @@
-"""Writes the page of the evaluation, its picture, and its measures for `make figures`."""
+"""Writes the page of the evaluation, its picture, and its measures as JSON."""
 
 import os
 import tempfile

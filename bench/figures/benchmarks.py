@@ -9,7 +9,7 @@ from bench.figures.pages import FIGURES, Block
 from bench.figures.results import Result
 from bench.mix import table as mix_table
 from bench.peers import table as peers_table
-from bench.results import Results, number
+from bench.results import Results
 from bench.scale import table as scale_table
 from bench.tables import paragraphs, table
 
@@ -25,27 +25,13 @@ def peers(result: Result) -> Iterator[Block]:
     yield Block(FIGURES, "peers", text)
 
 
-def lab(result: Result) -> Iterator[Block]:
-    usual, without_router = (result.results.measures[name] for name in ("new_client", "new_client_without_router"))
-    text = (
-        f"A first login takes {number(usual.p50)} ms, or {number(without_router.p50)} ms while the router is stopped"
-        f" (medians of {usual.runs})."
-    )
-    yield Block(FIGURES, "lab", paragraphs(result.stamp.heading, text))
-
-
 def mix(result: Result) -> Iterator[Block]:
     found = result.results.measures
     chart = f"![Throughput by offered load]({_MIX_CHART})"
-    yield Block(FIGURES, "mix", paragraphs(result.stamp.heading, mix_table.markdown(found), chart))
     few_ms, many_ms = found["newest_20"].p50, found["newest_2000"].p50
     share = (many_ms - few_ms) / (2000 - 20) * 100 / few_ms
-    text = (
-        "A page needs one lookup per follow. On the [mixed workload](#mixed-workload)'s cluster, it takes"
-        f" {number(few_ms)} ms with 20 follows, and {number(many_ms)} ms with 2,000.\n"
-        f"Count {1 + share:.1f} pages for 120 follows, and {share:.1f} more per additional 100."
-    )
-    yield Block(FIGURES, "follows", text)
+    follows = f"Compared with 20 follows, each further 100 add {100 * share:.0f} % to the time of a page."
+    yield Block(FIGURES, "mix", paragraphs(result.stamp.heading, mix_table.markdown(found), chart, follows))
     shutil.copyfile(result.file.with_suffix(".svg"), FIGURES.with_name(_MIX_CHART))
 
 

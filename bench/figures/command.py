@@ -59,11 +59,11 @@ def _result_options(command: Callable[..., None]) -> Callable[..., None]:
     """Add an option for each part that names its result, such as --hour PATH."""
     path = click.Path(path_type=Path, exists=True)
     for name, part in reversed(PARTS.items()):
-        flags = ("--lab", "--bench") if name == "lab" else (f"--{name}",)
         help = f"Write the part `{name}` from this {part.result.name} or its directory, without measuring."
-        command = click.option(*flags, name, type=path, multiple=name == "crowd", help=help)(command)
+        command = click.option(f"--{name}", type=path, multiple=name == "crowd", help=help)(command)
     for name in EMPTY_PARTS:
-        command = click.option(f"--{name}", type=path, hidden=True)(command)
+        flags = ("--lab", "--bench") if name == "lab" else (f"--{name}",)
+        command = click.option(*flags, name, type=path, hidden=True)(command)
     return command
 
 
@@ -82,7 +82,7 @@ def command(only: tuple[str, ...], again: bool, inventory: Path, output: Path | 
     `comparison` and `scale` need a machine without a running lab. For the others, the command starts the lab and
     deploys to it, unless it is running.
 
-    A part fails if its chaos run was too busy to measure. `example` and `evaluation` fail after any warning.
+    A part fails if its chaos run was too busy to measure. `example` fails after any warning.
     """
     if not pages.FIGURES.exists():
         raise CannotRun(f"there is no {pages.FIGURES}; run this in a checkout")
@@ -121,7 +121,7 @@ def _choose_sources(given: _Results, only: Sequence[str], again: bool) -> tuple[
         raise CannotRun(f"{KEPT} has no results; measure them with `make figures`")
     for name in EMPTY_PARTS:
         if name in given or name in only:
-            click.echo(f"==> {name}: nothing to write, because other parts measure its figures")
+            click.echo(f"==> {name}: nothing to write, because no page shows its figures")
     return existing, to_measure
 
 

@@ -11,8 +11,6 @@ part, so that the docs have one value for it. Only `peers` repeats some, because
     scale        CPU time of a delivery, a page and a post
     million      memory of a master, a backup and a rebuild. It needs 35 GB of disk space
     comparison   how soon the masters find a wrong row, and at what cost
-    evaluation   course clients, and posts in batches
-    lab          the login of a new client
     example      the example report, and its picture. It needs Chromium
 """
 
@@ -20,7 +18,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.evaluation.page import MEASURES, RECORDS
 from bench.figures import benchmarks, runs
 from bench.figures.pages import Block
 
@@ -90,26 +87,12 @@ PARTS = {
         more_files=(_BENCH / "scale.svg",),
         blocks=benchmarks.scale,
     ),
-    "lab": Part(
-        target="make bench",
-        options=_only("new_client_without_router"),
-        result=_BENCH / "summary.json",
-        blocks=benchmarks.lab,
-        needs_lab=True,
-    ),
     "example": Part(
         target=_CHAOS,
         options="--windows 12 --window-seconds 8",
         result=_RUN / "report.json",
         more_files=(_RUN,),
         blocks=runs.example,
-        needs_lab=True,
-    ),
-    "evaluation": Part(
-        target="make evaluation",
-        result=RECORDS / "latest/report.json",
-        more_files=(RECORDS / MEASURES,),
-        blocks=runs.evaluation,
         needs_lab=True,
     ),
     "faults": Part(
@@ -125,4 +108,4 @@ PARTS = {
     ),
 }
 # The options accept these names, but no page has a block for them.
-EMPTY_PARTS = ("loopback",)
+EMPTY_PARTS = ("loopback", "lab", "evaluation")

@@ -1,6 +1,5 @@
 """Turns the report.json of chaos runs into blocks. chaos/report/__init__.py describes its fields."""
 
-import json
 import os
 import shutil
 import subprocess
@@ -12,10 +11,8 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from bench.evaluation.page import MEASURES
 from bench.figures.pages import CHAOS, FIGURES, README, Block
 from bench.figures.results import Result
-from bench.results import Results, number
 from bench.tables import of_report, paragraphs, table
 from chaos.errors import CannotRun
 from chaos.measures.recovery import Outcome
@@ -112,27 +109,10 @@ def _outcome(run: _Report) -> str:
     )
 
 
-def _require_quiet(result: Result) -> None:
-    if warning := result.content.get("warning"):
-        raise CannotRun(f"the run of {result.file} has a warning. {warning}")
-
-
-def evaluation(result: Result) -> Iterator[Block]:
-    """Show the measures of the evaluation that no other part has. They lie beside the report of its kills."""
-    _require_quiet(result)
-    measures = Results.of_json(json.loads(result.file.with_name(MEASURES).read_text())).measures
-    rows = []
-    for way, label in (("router", "course client, through the router"), ("master", "course client, on the leader")):
-        time, rate = measures[f"course_{way}_post_ms"], measures[f"course_{way}_posts_per_second"]
-        rows.append((label, f"{number(time.p50)} ({number(time.p99)})", number(rate.p50)))
-    rows.append(("Python client, in batches of 64", "", number(measures["posts_per_second"].p50)))
-    headings = "one author", "delivery latency, ms: median (p99)", "posts/s"
-    yield Block(FIGURES, "evaluation", paragraphs(result.stamp.heading, table(headings, rows, numeric=True)))
-
-
 def example(result: Result) -> Iterator[Block]:
     """Create the report of the run again, and copy it to the docs with a picture of its first screen."""
-    _require_quiet(result)
+    if warning := result.content.get("warning"):
+        raise CannotRun(f"the run of {result.file} has a warning. {warning}")
     build(result.file.parent)
     page = result.file.with_name("report.html")
     _take_picture(page, _EXAMPLE.with_suffix(".png"))

@@ -32,7 +32,6 @@ pytestmark = pytest.mark.git
 
 ROOT = Path(__file__).parents[2]
 README_BLOCKS = ["hour"]
-LOGINS = [Measure("new_client", "ms", [4321]), Measure("new_client_without_router", "ms", [10, 20, 30])]
 
 
 @pytest.fixture
@@ -54,8 +53,9 @@ def set_lab_status(line: str) -> None:
     script.chmod(0o755)
 
 
-def write_summary(folder: Path, measures: list[Measure]) -> None:
-    Results(entries(measures)).write(folder / "summary.json")
+def write_crowd(folder: Path) -> None:
+    measures = [single("no_fault", 0.25, "s", {"clients' CPU s": 0.12}), single("large_memory", 65, "MiB")]
+    Results(entries(measures), asdict(Sizes())).write(folder / "crowd.json")
 
 
 def run(*arguments: str) -> Result:
@@ -84,13 +84,13 @@ def test_every_figure_of_the_readme_is_in_the_page_of_figures(monkeypatch: pytes
 
 
 def test_a_part_rewrites_only_its_block_and_names_its_machine_there(checkout: Path) -> None:
-    write_summary(checkout, [*LOGINS, Measure("idle_master_mib", "MiB", [65])])
-    before = outside_of("lab", FIGURES), README.read_text()
-    assert run("--bench", "summary.json").exception is None
-    assert (outside_of("lab", FIGURES), README.read_text()) == before
-    assert "or 20 ms while the router is stopped" in read_block(FIGURES, "lab")
-    assert "MiB" not in read_block(FIGURES, "lab"), "the memory of a master belongs to another part"
-    assert stamp_now("").machine in read_block(FIGURES, "lab")
+    write_crowd(checkout)
+    before = outside_of("crowd", FIGURES), README.read_text()
+    assert run("--crowd", "crowd.json").exception is None
+    assert (outside_of("crowd", FIGURES), README.read_text()) == before
+    assert "no fault | 0.25 s; client CPU: 0.12 s |" in read_block(FIGURES, "crowd")
+    assert "MiB" not in read_block(FIGURES, "crowd"), "the memory of a master belongs to another part"
+    assert stamp_now("").machine in read_block(FIGURES, "crowd")
 
 
 def test_the_sizing_example_uses_the_costs_without_a_quota(checkout: Path) -> None:
@@ -117,14 +117,7 @@ def test_the_mix_counts_late_answers_and_finds_the_end_of_long_waits(checkout: P
     assert "| twice | 20 | 10 | 10 (10; 10) | none | none | 2 |" in read_block(FIGURES, "mix")
     assert "Up to 1 writes or timelines failed" in read_block(FIGURES, "mix")
     assert "latency recovered 2 s after" in read_block(FIGURES, "mix")
-    assert "0.5 more per additional 100" in read_block(FIGURES, "follows")
-
-
-def test_the_crowd_has_a_row_without_a_fault_and_the_cpu_time_of_its_clients(checkout: Path) -> None:
-    found = entries([single("no_fault", 0.25, "s", {"clients' CPU s": 0.12})])
-    Results(found, asdict(Sizes())).write(checkout / "crowd.json")
-    assert run("--crowd", ".").exception is None
-    assert "no fault | 0.25 s; client CPU: 0.12 s |" in read_block(FIGURES, "crowd")
+    assert "each further 100 add 50 %" in read_block(FIGURES, "mix")
 
 
 @pytest.mark.usefixtures("empty_picture")
@@ -191,7 +184,7 @@ def test_the_run_for_the_table_of_faults_has_three_long_samples_of_each_kind() -
     assert min(map(names.count, names)) >= 3
 
 
-@pytest.mark.parametrize("arguments", [("--only", "loopback"), ("--loopback", ".")])
+@pytest.mark.parametrize("arguments", [("--only", "loopback"), ("--only", "evaluation"), ("--bench", ".")])
 @pytest.mark.usefixtures("checkout")
 def test_a_part_without_figures_is_accepted_and_measures_nothing(arguments: tuple[str, str]) -> None:
     found = run(*arguments)
@@ -211,9 +204,7 @@ def test_a_run_that_broke_a_guarantee_changes_no_page(checkout: Path) -> None:
     assert FIGURES.read_text() == (ROOT / FIGURES).read_text()
 
 
-@pytest.mark.parametrize(
-    ("part", "sham_ms", "problem"), [("hour", 60, "too busy"), ("example", 0, "warning"), ("evaluation", 0, "warning")]
-)
+@pytest.mark.parametrize(("part", "sham_ms", "problem"), [("hour", 60, "too busy"), ("example", 0, "warning")])
 @pytest.mark.usefixtures("empty_picture")
 def test_a_run_on_a_busy_machine_changes_no_page(checkout: Path, part: str, sham_ms: int, problem: str) -> None:
     simulate(checkout, stalls=[(SHAM_NS, sham_ms * MS), (SIGNAL_NS, 50 * MS)], idle_cores=0.1)
@@ -226,13 +217,13 @@ def test_a_run_on_a_busy_machine_changes_no_page(checkout: Path, part: str, sham
 
 
 def test_a_failed_part_loses_no_other_result(checkout: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    write_summary(checkout, LOGINS)
+    write_crowd(checkout)
     monkeypatch.setitem(PARTS, "peers", replace(PARTS["peers"], target="false"))
-    copy = replace(PARTS["lab"], target="install -D", options="summary.json build/bench/summary.json", needs_lab=False)
-    monkeypatch.setitem(PARTS, "lab", copy)
-    assert 'FIGURES="--only peers"' in str(run("--only", "peers", "--only", "lab").exception)
+    copy = replace(PARTS["crowd"], target="install -D", options="crowd.json build/bench/crowd.json")
+    monkeypatch.setitem(PARTS, "crowd", copy)
+    assert 'FIGURES="--only peers"' in str(run("--only", "peers", "--only", "crowd").exception)
     written = FIGURES.read_text()
-    assert "takes 4,321 ms" in written
+    assert "no fault | 0.25 s" in written
     assert f"    {copy.command}\n" in written
     shutil.copy(ROOT / FIGURES, FIGURES)
     assert run("--again").exception is None
