@@ -44,10 +44,10 @@ web:  ## start the example site for a running playground (WEB="--bind 127.0.0.1:
 	@scripts/setup web
 	@exec build/web/bin/gunicorn --config examples/web/gunicorn.conf.py --chdir examples/web $(WEB) app:app
 
-demo:  ## start four hosts, deploy, kill processes, and write a report; without a lab, on local processes
+demo:  ## start four hosts, deploy, kill processes, and write a report (root, or else on local processes)
 	@scripts/demo $(WINDOWS) $(WINDOW_SECONDS)
 
-chaos: setup-lab  ## inject every available fault into the lab, one every 30 s (WINDOWS=3 CHAOS="--faults kill")
+chaos: setup-lab  ## inject every fault into the lab, one every 30 s (root, half an hour; WINDOWS=3 CHAOS="--faults kill")
 	lab/hosts exec $(VENV)/sns-chaos run --faults all $(window_options) $(CHAOS)
 
 ##@ Deploy
@@ -55,10 +55,10 @@ chaos: setup-lab  ## inject every available fault into the lab, one every 30 s (
 setup:  ## install what a deploy and sns-chaos need
 	@scripts/setup run
 
-lab: setup-lab  ## boot the four hosts of the lab
+lab: setup-lab  ## boot the four hosts of the lab (root)
 	lab/hosts up
 
-deploy: setup  ## deploy to the default inventory (the lab)
+deploy: setup  ## deploy to the default inventory, the lab (root)
 	ansible-playbook deploy.yml
 
 release: setup  ## build a self-contained release archive for release_file (PYTHONS="3.11 3.13" MACHINES=aarch64)
@@ -70,17 +70,17 @@ test-quick:  ## run the quick tests: under a minute, with only Python and withou
 	@scripts/setup python
 	scripts/run_tests quick
 
-test:  ## run the main tests, on any Linux and without root: also real kills, a chaos run and a deploy to stand-ins
+test:  ## run the main tests, with real kills, a chaos run and a deploy to stand-ins (up to 7 minutes, no root)
 	@scripts/setup main
 	scripts/run_tests main
 
-test-ci:  ## run the merge gate, .ci/run: the linters and all tests but the long ones (Debian, root)
+test-ci:  ## run the merge gate, .ci/run: the linters and all tests but the long ones (Debian, root, up to 45 minutes)
 	.ci/run
 
-test-long: setup-test  ## run the tests that `make test-ci` skips; takes hours (Debian, root)
+test-long: setup-test  ## run the tests that `make test-ci` skips (Debian, root, hours)
 	scripts/run_tests long
 
-lint: setup-test  ## run all linters
+lint: setup-test  ## run all linters (Debian, root for the first run)
 	scripts/run_lint
 
 ##@ Help
@@ -95,7 +95,7 @@ help-all:  ## list all targets, and the playbooks
 
 # Only `make help-all` lists the targets below.
 
-##@ More on the lab
+##@ More on the lab (root)
 
 demo-three: export LAB_PREFIX := tinysns-lab-three
 demo-three: setup-lab  ## run the demo on three hosts, in a separate lab
@@ -115,7 +115,7 @@ deploy-profile: setup  ## deploy, and show which tasks took longest
 	  NOTHING_MS=$$((($$(date +%s%N) - began) / 1000000)) \
 	  ANSIBLE_CALLBACKS_ENABLED=tinysns.cluster.durations,tinysns.cluster.preload ansible-playbook deploy.yml
 
-##@ More tests
+##@ More tests (most need root, and each part of test-long takes up to 45 minutes)
 
 test-local: setup-test  ## run the tests of all tiers that need no lab
 	scripts/run_tests local
@@ -144,7 +144,7 @@ mutants:  ## plant small bugs in chaos/checks/, and list those that its quick te
 	@scripts/setup mutants
 	$(VENV)/python scripts/mutate_checks $(FILES)
 
-##@ Measure
+##@ Measure (minutes each, and hours for figures; the lab needs root)
 
 bench: setup-lab  ## benchmark the lab's cluster and write the results to build/bench (BENCH="--quick")
 	lab/hosts exec $(VENV)/python -m bench cluster $(BENCH)

@@ -1,4 +1,4 @@
-"""Keep only the newest posts: at least as many as the limit in the state, and at most twice as many.
+"""Keep only the newest posts: at least as many as the limit in the state, and typically at most twice as many.
 
 After that many posts, a mark is set, and all posts up to the previous mark are dropped. This takes only a few numbers,
 and no list of all posts.
