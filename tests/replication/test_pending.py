@@ -70,6 +70,20 @@ async def test_an_answer_that_is_not_stored_is_returned_only_from_an_entry_after
     assert (7, 2) not in pending
 
 
+@pytest.mark.parametrize("answer", NOT_STORED)
+async def test_copies_that_keep_arriving_do_not_postpone_the_answer(answer: Answer) -> None:
+    """A client that fails over sends its write through several masters, and each proposes it again."""
+    barriers = [asyncio.Future(), asyncio.Future()]
+    pending = Pending(iter(barriers).__next__, lambda _: None)
+    pending.add((7, 2), b"b")
+    waiter = pending.wait((7, 2))
+    for _ in barriers:
+        pending.settle(effect(7, 2, answer))
+    barriers[0].set_result(None)
+    pending.settle(effect(7, 2, answer))
+    assert waiter.result() == answer
+
+
 async def test_failed_waiters_leave_their_commands_so_that_a_session_gets_no_hole(pending: Waiting) -> None:
     pending.add((7, 1), b"a")
     waiter = pending.wait((7, 1))

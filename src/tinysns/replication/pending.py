@@ -4,9 +4,9 @@ Every master answers its clients from its own applied log. No answer travels bac
 the leader. The native member proposes each command until it is in the log, perhaps more than once. The session rule
 (domain/writes.py) ensures that it takes effect once.
 
-GAP and SESSION_EXPIRED are not stored, so two copies of a command can get different answers. A copy that has overtaken
-its predecessor gets one of them, although a later copy is executed. If its client saw that answer after the success of
-the predecessor, it would repeat the write in a new session. So these two answers count only if they come from an entry
+GAP and SESSION_EXPIRED are not stored, so copies of a command can get different outcomes. A copy that has overtaken
+its predecessor gets one of them, although a later copy is executed. If its client saw that outcome after the success of
+the predecessor, it would retry the write in a new session. So these two outcomes count only if they come from an entry
 after a read barrier, and while the predecessor is not pending here.
 """
 
@@ -66,8 +66,10 @@ class Pending:
         name = effect.command.session, effect.command.number
         answer = effect.answer
         if answer.outcome in _NOT_STORED and name in self._encoded and self._may_be_stale(name):
-            barrier = self._barriers[name] = self._barrier()
-            barrier.add_done_callback(lambda _: self._propose_again(name))
+            # If each copy replaced a barrier that is under way, two copies would keep each other from ever counting.
+            if name not in self._barriers or self._barriers[name].done():
+                barrier = self._barriers[name] = self._barrier()
+                barrier.add_done_callback(lambda _: self._propose_again(name))
             return
         if answer.outcome is Outcome.INVALID_TARGET and name in self._posts:  # see domain.writes.stand_in
             answer = Answer(Outcome.NO_SPACE, answer.position)
