@@ -175,6 +175,17 @@ async def test_no_read_waits_for_a_busy_master_while_another_is_idle(
         await asyncio.sleep(pause_seconds)
 
 
+@pytest.mark.parametrize("kind", READS)
+async def test_no_read_waits_for_the_only_replica_while_the_voters_are_idle(cluster: Cluster, kind: str) -> None:
+    replica = await cluster.add_reader()
+    async with Client(cluster.router_addresses) as client:
+        await READS[kind](client)
+        replica.read_seconds = 8
+        for _ in range(20):
+            with takes(0, HEDGED_SECONDS):
+                await READS[kind](client)
+
+
 async def test_a_history_leaves_a_master_that_becomes_busy_between_two_batches(
     cluster: Cluster, client: Client
 ) -> None:

@@ -218,7 +218,7 @@ async def test_nothing_moves_while_no_master_answers(cluster: Cluster, client: C
     reading = asyncio.ensure_future(client.list("ada"))
     spare = client._pool.connected()[1]
     await until(lambda: not spare.ready)  # a long list may be on its way on the other link, so that one stays
-    assert cluster.leader.lists == 1
+    assert cluster.leader.lists == max(master.lists for master in cluster.masters) == 1  # the others may have a hedge
     cluster.leader.has_quorum.set()
     await reading
 

@@ -1,4 +1,4 @@
-"""Make a call with one answer, such as a page, on one master after the other, and on several if it is late."""
+"""Make a call with one response, such as a page, on one master after the other, and on several if it is late."""
 
 from collections.abc import Awaitable, Callable
 from contextlib import closing
@@ -53,7 +53,7 @@ async def read(
 
 
 async def _hedged(picker: Picker, first: Link, ask: Callable[[Link], Awaitable[A]]) -> A:
-    """Return the first answer of `first` or of a hedge. Raise the failure of `first`, or a final one of a hedge."""
+    """Return the first response of `first` or of a hedge. Raise the failure of `first`, or a final one of a hedge."""
     answers = list[A]()
     errors = list[Exception]()
 

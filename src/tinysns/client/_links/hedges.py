@@ -84,7 +84,7 @@ class Race:
 
     def _on_due(self) -> None:
         for failing in [link for link in self._hedges if link.state is not State.SERVING]:
-            self._hedges.pop(failing)()  # a silent connection is replaced much later if it may carry a long answer
+            self._hedges.pop(failing)()  # a silent connection is replaced much later if it may carry a long response
         now = self._alarm.now()
         waited_seconds, late_seconds = now - self._sent_at, self._first.late_read_seconds()
         if waited_seconds < late_seconds - timing.MIN_LATENCY_SECONDS:

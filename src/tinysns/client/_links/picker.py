@@ -97,7 +97,8 @@ class Picker:
 
     def race(self, work: Work, first: Link, send: Send, only: Sequence[str] = ()) -> Race:
         """Watch a read that has just been sent on `first`, and `send` it on a further link if it is late."""
-        return Race(self.pool, self._hedges, work, first, only or self._read_from, send)
+        others = () if self.pool.is_of_router else self.pool.order  # the voters, if all replicas are slow
+        return Race(self.pool, self._hedges, work, first, only or (*self._read_from, *others), send)
 
     async def reroute(
         self, work: Work, link: Link, error: Failure, only: Collection[str] = (), *, has_deadline: bool

@@ -21,6 +21,7 @@ class History(Subscription):
 
     _attempt: Attempt
     _race: Race
+    _winner: Link | None = None  # of the last race; the balancer would return to a slow replica if it is the only one
 
     def on_message(self, timeline: OpenTimeline, raw: bytes, message: Posts) -> None:
         self._attempt.note_response()
@@ -28,6 +29,9 @@ class History(Subscription):
         super().on_message(timeline, raw, message)
 
     async def _pick(self) -> Link:
+        winner, self._winner = self._winner, None
+        if winner is not None and winner.takes(Work.TIMELINE):
+            return winner
         return await (super()._pick() if self._only else self._picker.pick_for_read(Work.TIMELINE, self._waiting))
 
     async def _note_failure(self, failure: Failure) -> Link | None:
@@ -52,6 +56,7 @@ class History(Subscription):
             super().on_message(timeline, raw, message)
             self._on_link.close()  # at once: the first master may have chosen another start for `newest`
             if self.state is State.RECEIVING:
+                self._winner = link
                 self._become_moving()
 
     def on_hedge_end(self, link: Link, end: Failure | None) -> None:

@@ -238,7 +238,7 @@ class Outbox:
         return True
 
     def _expired(self, item: Item, answer: Answer) -> bool:
-        """Process an answer of a session that the service has dropped. Return whether a new session has started.
+        """Process a response of a session that the service has dropped. Return whether a new session has started.
 
         If this write certainly did not take effect, no later one did, so they all go to a new session. Otherwise, it
         fails, and each later one needs its own answer: even one that was sent only once may have taken effect.
