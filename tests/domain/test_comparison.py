@@ -71,8 +71,9 @@ def test_a_part_that_members_leave_out_is_compared_among_the_others():
 
 
 @pytest.mark.parametrize("row_seconds", [2e-7, 2e-6, 1e-3])
-def test_slices_settle_at_a_short_time_or_at_a_limit(row_seconds):
+@pytest.mark.parametrize(("utilization", "min_seconds"), [(0.05, 0.01), (0.4, 0.003)])
+def test_slices_settle_at_a_short_time_or_at_a_limit(row_seconds, utilization, min_seconds):
     rows = comparison.FIRST_SLICE_ROWS
     for _ in range(10):
-        rows = next_slice_rows(rows, rows * row_seconds)
-    assert 0.01 < rows * row_seconds < 0.02 or rows == comparison.MIN_SLICE_ROWS
+        rows = next_slice_rows(rows, rows * row_seconds, utilization)
+    assert min_seconds < rows * row_seconds < 2 * min_seconds or rows == comparison.MIN_SLICE_ROWS

@@ -31,6 +31,8 @@ CPU_SHARE = 0.018  # of a core, for each idle master
 _MIN_SPEED = 0.25  # of the comparison on a saturated master, compared with an idle one
 MIN_SLICE_ROWS, FIRST_SLICE_ROWS, MAX_SLICE_ROWS = 256, 8192, 65536  # of all parts together
 _SLICE_CPU_SECONDS = 0.015  # a shorter slice would spend much of its share on calls
+# Under load, such a slice would triple the p99 latency of a master that shares its core.
+_LOADED_SLICE_CPU_SECONDS, _LOADED_UTILIZATION = 0.004, 0.15
 
 
 class Digest(NamedTuple):
@@ -97,9 +99,10 @@ def slice_seconds(cpu_seconds: float, utilization: float) -> float:
     return cpu_seconds / (CPU_SHARE * max(_MIN_SPEED, 1 - utilization))
 
 
-def next_slice_rows(rows: int, cpu_seconds: float) -> int:
+def next_slice_rows(rows: int, cpu_seconds: float, utilization: float) -> int:
     """Return the size of the next slice, after one with `rows` has cost the slowest member `cpu_seconds`."""
-    factor = _SLICE_CPU_SECONDS / max(cpu_seconds, _SLICE_CPU_SECONDS / 2)
+    wanted_seconds = _SLICE_CPU_SECONDS if utilization < _LOADED_UTILIZATION else _LOADED_SLICE_CPU_SECONDS
+    factor = wanted_seconds / max(cpu_seconds, wanted_seconds / 2)
     return min(max(round(rows * factor), MIN_SLICE_ROWS), MAX_SLICE_ROWS)
 
 

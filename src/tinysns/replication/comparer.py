@@ -143,7 +143,7 @@ class Comparer:
             utilization = max(reply.utilization for reply in found.values())
             calls_seconds = len(asked) * _CPU_SECONDS_PER_PEER
             self._slice_seconds += comparison.slice_seconds(cpu_seconds + calls_seconds, utilization)
-            self._rows = comparison.next_slice_rows(self._rows, cpu_seconds)
+            self._rows = comparison.next_slice_rows(self._rows, cpu_seconds, utilization)
         return found
 
     def _report(self, cursor: Cursor, found: _Round) -> pb.SliceReport:
