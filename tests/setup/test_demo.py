@@ -22,7 +22,7 @@ def demo(checkout: Path, check_status: int) -> subprocess.CompletedProcess[str]:
         (checkout / name).chmod(0o755)
     (checkout / ".venv").symlink_to(sys.prefix)
     script = shutil.copy(ROOT / "scripts/demo", checkout / "scripts")
-    return subprocess.run(("bash", script, "2", "2"), capture_output=True, text=True)
+    return subprocess.run(("bash", script, "2", "2", "--seed=0"), capture_output=True, text=True)
 
 
 @pytest.mark.cluster
