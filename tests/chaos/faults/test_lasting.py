@@ -17,7 +17,7 @@ from chaos.hosts.remotes import RemoteError
 from chaos.records.kinds import Target
 from tests.chaos.fake_hosts import FakeHosts, cluster
 from tests.namespaces import unshare
-from tests.waiting import until
+from tests.waiting import wait_until
 from tinysns.local import keeper
 
 pytestmark = pytest.mark.seconds
@@ -128,12 +128,12 @@ def test_the_undo_timer_of_a_playground_does_not_outlive_its_fault(
         undo_all(playground)
     else:
         keeper.kill_all(playground.host.playground)
-    until(lambda: not leftovers(playground), "the timer has exited")
+    wait_until(lambda: not leftovers(playground), "the timer has exited")
 
 
 def test_the_undo_timer_of_a_playground_undoes_the_fault_of_a_dead_runner(fault: Mark, playground: FakeHosts) -> None:
     fault.inject(playground, fault.choose(cluster(), 0.0), undo_seconds=2)
-    until(lambda: not (fault.folder / "mark").exists() and not leftovers(playground), "the fault is undone")
+    wait_until(lambda: not (fault.folder / "mark").exists() and not leftovers(playground), "the fault is undone")
 
 
 def test_a_host_that_does_not_support_a_fault_reports_why(fault: Mark, monkeypatch: pytest.MonkeyPatch) -> None:
