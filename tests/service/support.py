@@ -19,8 +19,7 @@ from tests.course.clients import CourseClient
 from tests.router.support import free_address
 from tests.service.process import Process
 from tests.storage.logs import Entry, entry
-from tinysns.domain.levels import check_level
-from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Post, Register, Unfollow, Write
+from tinysns.domain.writes import Answer, Command, Effect, Follow, Login, Post, Register, Unfollow, Write, check_level
 from tinysns.replication.interface import Listener, NotServing, Overloaded
 from tinysns.replication.pending import Name, Pending
 from tinysns.rpc.channels import open_channel

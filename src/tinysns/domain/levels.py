@@ -9,7 +9,6 @@ rose by itself would end the rollback without a warning.
 """
 
 from tinysns.domain.names import Refused
-from tinysns.domain.writes import Command, Deletion
 
 OLDEST = 2
 """Release 0.2.0 and earlier: commands."""
@@ -24,10 +23,3 @@ NEWEST = ALL_NUMBERED
 
 class LevelTooLow(Refused):
     """A write needs a higher level than this master has applied."""
-
-
-def check_level(command: Command, level: int) -> None:
-    """Raise LevelTooLow unless all members of a cluster at this level can apply the command."""
-    if (command.key_session or isinstance(command.write, Deletion)) and level < ALL_NUMBERED:
-        remedy = "send the keyed command by itself" if command.key_session else "call DeletePost"
-        raise LevelTooLow(f"this write needs level {ALL_NUMBERED}, but the cluster has {level}; {remedy}")

@@ -32,6 +32,7 @@ from hashlib import sha256
 from numbers import Integral
 from typing import NamedTuple
 
+from tinysns.domain.levels import ALL_NUMBERED, LevelTooLow
 from tinysns.domain.names import Refused, check_name, check_texts
 
 # The number of answers that are stored for each session. A session cannot have more writes in flight: its stream is
@@ -200,3 +201,10 @@ class Effect(NamedTuple):
     answer: Answer
     fresh: bool
     time_unix_ns: int
+
+
+def check_level(command: Command, level: int) -> None:
+    """Raise LevelTooLow unless all members of a cluster at this level can apply the command."""
+    if (command.key_session or isinstance(command.write, Deletion)) and level < ALL_NUMBERED:
+        remedy = "send the keyed command by itself" if command.key_session else "call DeletePost"
+        raise LevelTooLow(f"this write needs level {ALL_NUMBERED}, but the cluster has {level}; {remedy}")

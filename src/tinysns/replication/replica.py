@@ -22,9 +22,8 @@ import raftnode
 
 from tinysns.domain import pace
 from tinysns.domain.events import Elected, FirstCommit
-from tinysns.domain.levels import check_level
 from tinysns.domain.problems import Code, Problem
-from tinysns.domain.writes import Answer, Command, Effect, Post, stand_in
+from tinysns.domain.writes import Answer, Command, Effect, Post, check_level, stand_in
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
 from tinysns.replication.comparer import Comparer
