@@ -186,6 +186,18 @@ async def test_no_read_waits_for_the_only_replica_while_the_voters_are_idle(clus
                 await READS[kind](client)
 
 
+async def test_hedges_prefer_an_idle_replica_to_the_voters(cluster: Cluster) -> None:
+    slow, idle = await cluster.add_reader(), await cluster.add_reader()
+    slow.read_seconds = idle.read_seconds = 0.001
+    async with Client(cluster.router_addresses) as client:
+        await client.user("ada").login()  # so it has a link to the leader
+        await asyncio.gather(*(READS["page"](client) for _ in range(500)))
+        slow.read_seconds, before = 8, cluster.leader.reads
+        with takes(Limits().try_seconds, HEDGED_SECONDS):
+            await asyncio.gather(*(READS["page"](client) for _ in range(32)))
+        assert cluster.leader.reads == before
+
+
 async def test_a_history_leaves_a_master_that_becomes_busy_between_two_batches(
     cluster: Cluster, client: Client
 ) -> None:

@@ -104,10 +104,16 @@ class Race:
         now = self._alarm.now()
         expected = {link: link.load.expected_seconds(now, self._first.load) for link in links}
         idle = (link for link in expected if expected[link] < waited_seconds / 2 and not link.load.is_shedding)
-        best = min(idle, key=expected.__getitem__, default=None)
+        best = min(idle, key=lambda link: (self._rank(link), expected[link]), default=None)
         if best is None:
             if others and not pool.route.crowd_seconds:  # a crowd would cause a storm of connections
                 pool.dial_another(others)
             return None
         is_free = self._first.load.last_seconds >= late_seconds > 2 * best.load.last_seconds > 0
         return best if is_free or self._budget.take(now, pool.route.clients) else None
+
+    def _rank(self, link: Link) -> int:
+        """Prefer masters that share the reads, then standbys. A master without reads would always look quickest."""
+        if link.address in self._pool.choice.read_from:
+            return 0
+        return 2 if link.address == self._pool.route.leader else 1
