@@ -15,7 +15,7 @@ argument_specs:
       master_retention_posts:
         type: int
         default: 0
-        description: Minimum of newest posts to keep; typically up to twice as many stay. 0 keeps all (0 to 1000000000)
+        description: Keep at least this many newest posts, typically up to twice that; 0 keeps all (0 to 1000000000)
         example: 100000
       master_stuck_seconds:
         type: float
