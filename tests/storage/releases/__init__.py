@@ -18,6 +18,7 @@ Some releases have two clusters. From 0.3.0 on, each has a reader (h4) and delet
     0.7.0-unindexed as 0.6.0-copying, with the index of the posts on every host except h4
     0.8.0           the format of 0.7.0
     0.8.0-backup    as 0.7.0-unindexed. backup-0.8.0.db.xz is its backup, the first with a checksum
+    0.9.0           the format of 0.8.0
 
 record.py writes the files of a new release.
 """
@@ -36,7 +37,7 @@ from tinysns.client import Listing, TimelinePost
 RELEASES = (
     *("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys"),
     *("0.5.0", "0.5.0-commands", "0.6.0", "0.6.0-copying", "0.7.0", "0.7.0-unindexed", "0.8.0"),
-    "0.8.0-backup",
+    *("0.8.0-backup", "0.9.0"),
 )
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
