@@ -2,7 +2,8 @@
 
 import asyncio
 import gc
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, closing
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -15,9 +16,11 @@ from tinysns.client import Client, Indefinite, Limits, Session, Unreachable
 from tinysns.client._links import timing
 from tinysns.client._links.link import State
 from tinysns.client._links.retry import Work
+from tinysns.client._links.watchdog import Watchdog
 from tinysns.client._writes.sender import Sender
 from tinysns.domain import pace
 from tinysns.domain.writes import Follow, Login, Post
+from tinysns.runtime.tasks import Tasks
 
 MANY = 30
 
@@ -256,3 +259,15 @@ async def test_calls_that_have_waited_go_on_in_the_same_turn_of_the_loop(
     refuse(cluster, "")
     await picks[1]
     assert all(pick.done() for pick in picks)
+
+
+async def test_one_late_response_does_not_double_a_timeout_that_an_outage_has_raised() -> None:
+    is_silent, seconds = asyncio.Event(), timing.MAX_ANSWER_SECONDS
+    tasks = Tasks(pytest.fail)
+    watchdog = Watchdog(AsyncMock(), tasks, asyncio.Event().wait, is_silent.set, 0.2, lambda: seconds, lambda: 0.0)
+    with closing(watchdog):
+        watchdog.check_health()
+        await asyncio.sleep(0.1)
+        watchdog.note_answer()
+        with takes(seconds, seconds + 1):
+            await is_silent.wait()

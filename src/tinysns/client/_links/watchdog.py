@@ -28,6 +28,7 @@ from tinysns.runtime.tasks import Tasks
 _PATIENCE_FACTOR = 3
 _DEADLINE_SHARE = 0.3  # the patience leaves a call the rest of its deadline for a failover
 _LATE_SHARE = 0.25  # of a timeout: a process that notices its end so much later was busy or paused
+_GRACE_SECONDS = 1.0  # a response during one timeout starts the next within this time, so a long one is not doubled
 
 
 async def excuse_own_delay(
@@ -81,6 +82,7 @@ class Watchdog:
         self._max_patience_seconds = 0.0
         self._silent_since = 0.0  # while calls wait: the start of the first one, or the last answer after that
         self._checking: asyncio.Task[None] | None = None
+        self._answered_at = 0.0  # the last response during a health check
         self._needs_next_check = False
         self._closed = False
         self.answers = 0
@@ -120,6 +122,8 @@ class Watchdog:
 
     def note_answer(self) -> None:
         self.answers += 1
+        if self._checking is not None:
+            self._answered_at = self._alarm.now()
         if self._answer_due < math.inf:
             now = self._alarm.now()
             seconds = max(_PATIENCE_FACTOR * (now - self._silent_since), self._patience_seconds / 2)
@@ -166,10 +170,14 @@ class Watchdog:
     async def _check(self) -> None:
         self._needs_next_check = False
         asking = self._tasks.start("wait for the answer to a health check", self._ask_once())
+        began = self._alarm.now()
         try:
             while not asking.done():
-                if await self._is_silent(asking):
+                if await self._is_silent(asking, began):
                     self._on_silence()
+                    began = self._alarm.now()
+                else:
+                    began = min(self._alarm.now(), self._answered_at + _GRACE_SECONDS)
         finally:
             asking.cancel()
             self._checking = None
@@ -177,10 +185,9 @@ class Watchdog:
         if self._needs_next_check:
             self._start_check()
 
-    async def _is_silent(self, asking: asyncio.Task[None]) -> bool:
-        """Wait for one timeout, or for the end of the health check."""
+    async def _is_silent(self, asking: asyncio.Task[None], began: float) -> bool:
+        """Wait until one timeout after `began`, or for the end of the health check."""
         answers = self.answers
-        began = self._alarm.now()
         seconds = 0.0
         # A request for a long message can raise the timeout during the wait.
         while (longer_seconds := in_crowd(self._timeout_seconds(), self._crowd_seconds())) > seconds:
