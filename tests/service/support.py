@@ -212,6 +212,8 @@ class LocalSubmitter:
         first = self.applied_index
         last = min(self._log.last_index, first + self._rng.randint(1, 6))
         entries = [(i + 1, self._log.entries[i]) for i in range(first, last)]
+        if not entries:  # a snapshot was installed while this task waited for its lock
+            return
         effects = await self._apply(entries)
         for _ in range(self._rng.randrange(5)):
             await asyncio.sleep(0)  # SQLite is ahead of the hub during these turns

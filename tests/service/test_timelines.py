@@ -11,6 +11,8 @@ from tests.service.support import Member, NativeTimeline, Writer, delay_backlogs
 from tests.waiting import until
 from tinysns.client._links.picker import Picker
 from tinysns.client._links.pool import Pool
+from tinysns.client._reads.cursor import Cursor
+from tinysns.client._reads.history import History
 from tinysns.client._reads.timeline import batches_of
 from tinysns.client.route import Route
 from tinysns.client.waits import Waits
@@ -456,8 +458,9 @@ async def test_a_history_ends_for_a_program_that_reads_slower_than_others_post(m
     picker = Picker(Pool(tasks, 60.0))
     picker.pool.set_route(Route((master.address,)))
     request = sns_pb2.TimelineRequest(user="follower", until_now=True)
+    history = History(picker, Waits(None, 60.0).waiting("a history"), Cursor(request), (), "")
     try:
-        async for batch in batches_of(picker, Waits(None, 60.0).waiting("a history"), request):
+        async for batch in batches_of(history):
             texts += [post.text for post in batch]
             assert len(texts) < 3 * len(LONG_TEXTS), "each new opening has moved the end"
             await master.post("ann", *LONG_TEXTS[: 2 * len(batch)])
