@@ -114,6 +114,7 @@ def leftovers(hosts: FakeHosts) -> list[str]:
     return found
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize("end", ["revert", "next runner", "playground stops"])
 def test_the_undo_timer_of_a_playground_does_not_outlive_its_fault(
     fault: Mark, playground: FakeHosts, end: str
@@ -131,6 +132,7 @@ def test_the_undo_timer_of_a_playground_does_not_outlive_its_fault(
     wait_until(lambda: not leftovers(playground), "the timer has exited")
 
 
+@pytest.mark.programs
 def test_the_undo_timer_of_a_playground_undoes_the_fault_of_a_dead_runner(fault: Mark, playground: FakeHosts) -> None:
     fault.inject(playground, fault.choose(cluster(), 0.0), undo_seconds=2)
     wait_until(lambda: not (fault.folder / "mark").exists() and not leftovers(playground), "the fault is undone")
