@@ -16,7 +16,7 @@ from tinysns.client import Client, Indefinite, Limits, Session, Unreachable
 from tinysns.client._links import timing
 from tinysns.client._links.link import State
 from tinysns.client._links.retry import Work
-from tinysns.client._links.watchdog import Watchdog
+from tinysns.client._links.watchdog import Watchdog, excuse_own_delay
 from tinysns.client._writes.sender import Sender
 from tinysns.domain import pace
 from tinysns.domain.writes import Follow, Login, Post
@@ -271,3 +271,10 @@ async def test_one_late_response_does_not_double_a_timeout_that_an_outage_has_ra
         watchdog.note_answer()
         with takes(seconds, seconds + 1):
             await is_silent.wait()
+
+
+async def test_a_client_that_wakes_up_over_a_second_late_blames_no_master_even_with_a_long_timeout() -> None:
+    loop = asyncio.get_running_loop()
+    loop.call_later(0.1, (answered := loop.create_future()).set_result, None)
+    await excuse_own_delay(AsyncMock(), answered, due=loop.time() - 1.3, timeout_seconds=8)
+    assert answered.done()

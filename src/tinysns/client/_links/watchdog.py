@@ -40,7 +40,8 @@ async def excuse_own_delay(
     because a busy program is late every time.
     """
     await _take_earlier_events(channel)
-    if not answered.done() and asyncio.get_running_loop().time() - due >= _LATE_SHARE * timeout_seconds:
+    late_seconds = asyncio.get_running_loop().time() - due
+    if not answered.done() and late_seconds >= min(_LATE_SHARE * timeout_seconds, _GRACE_SECONDS):
         await asyncio.wait((answered,), timeout=timeout_seconds)
         if not answered.done():
             await _take_earlier_events(channel)
