@@ -4,41 +4,50 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible.plugins.callback import default
+from ansible.plugins.callback import CallbackBase, default
 
 DOCUMENTATION = """
 name: active_plays
-type: stdout
-short_description: Print Ansible's default output, without the plays that skip all their tasks
+type: aggregate
+short_description: Omit the plays that skip all their tasks from Ansible's default output
 description:
   - Ansible names such a play even without C(display_skipped_hosts), so it seems to restart or remove something.
-extends_documentation_fragment:
-  - default_callback
-  - result_format_callback
+  - This callback adapts the default one instead of replacing it, because Ansible refuses to run any playbook if it
+    cannot find its C(stdout_callback), for example when E(ANSIBLE_COLLECTIONS_PATH) hides this collection.
 """
 
+_OUTPUT = default.CallbackModule
+_print_play, _print_task = _OUTPUT.v2_playbook_on_play_start, _OUTPUT._print_task_banner
+_print_no_hosts = _OUTPUT.v2_playbook_on_no_hosts_matched
+_unprinted_plays: list[Any] = []  # the running play, until one of its tasks is printed
 
-class CallbackModule(default.CallbackModule):
+
+def v2_playbook_on_play_start(output: Any, play: Any) -> None:
+    if output.get_option("display_skipped_hosts"):
+        _print_play(output, play)
+    else:
+        output._play = play
+        _unprinted_plays[:] = [play]
+
+
+def v2_playbook_on_no_hosts_matched(output: Any) -> None:
+    if not _unprinted_plays:
+        _print_no_hosts(output)
+
+
+def _print_task_banner(output: Any, task: Any) -> None:
+    if _unprinted_plays:
+        _print_play(output, _unprinted_plays.pop())
+    _print_task(output, task)
+
+
+class CallbackModule(CallbackBase):
     CALLBACK_VERSION = 2.0
-    CALLBACK_TYPE = "stdout"
+    CALLBACK_TYPE = "aggregate"
     CALLBACK_NAME = "tinysns.cluster.active_plays"
+    CALLBACK_NEEDS_ENABLED = True
 
-    _is_play_hidden = False
-
-    def v2_playbook_on_play_start(self, play: Any) -> None:
-        self._play, self._is_play_hidden = play, True
-        if self.get_option("display_skipped_hosts"):
-            self._show_play()
-
-    def v2_playbook_on_no_hosts_matched(self) -> None:
-        if not self._is_play_hidden:
-            super().v2_playbook_on_no_hosts_matched()
-
-    def _print_task_banner(self, task: Any) -> None:
-        self._show_play()
-        super()._print_task_banner(task)
-
-    def _show_play(self) -> None:
-        if self._is_play_hidden:
-            self._is_play_hidden = False
-            super().v2_playbook_on_play_start(self._play)
+    def __init__(self) -> None:
+        super().__init__()
+        for method in (v2_playbook_on_play_start, v2_playbook_on_no_hosts_matched, _print_task_banner):
+            setattr(_OUTPUT, method.__name__, method)

@@ -349,3 +349,10 @@ def test_destroy_checks_its_settings_before_any_host_is_asked(tmp_path: Path) ->
     outcome = play("playbooks/destroy.yml", "-i", str(path), "-e", "destroy_confirm=yes")
     assert "tinysns_runtime is ''" in outcome.errors
     assert "Take the lock" not in outcome.output
+
+
+@pytest.mark.usefixtures("each_ansible")
+def test_our_configuration_runs_other_playbooks_without_finding_the_collection(tmp_path: Path) -> None:
+    (own := tmp_path / "own.yml").write_text("- hosts: localhost\n  tasks: [debug: {msg: greeting}]\n")
+    environment = os.environ | {"ANSIBLE_COLLECTIONS_PATH": str(tmp_path)}
+    assert "greeting" in play(str(own), "-i", "localhost,", environment=environment).succeeded().output
