@@ -352,7 +352,8 @@ def test_destroy_checks_its_settings_before_any_host_is_asked(tmp_path: Path) ->
 
 
 @pytest.mark.usefixtures("each_ansible")
-def test_our_configuration_runs_other_playbooks_without_finding_the_collection(tmp_path: Path) -> None:
-    (own := tmp_path / "own.yml").write_text("- hosts: localhost\n  tasks: [debug: {msg: greeting}]\n")
-    environment = os.environ | {"ANSIBLE_COLLECTIONS_PATH": str(tmp_path)}
-    assert "greeting" in play(str(own), "-i", "localhost,", environment=environment).succeeded().output
+@pytest.mark.parametrize("folders", ["collections", "elsewhere"])
+def test_our_configuration_leaves_other_playbooks_alone(tmp_path: Path, folders: str) -> None:
+    (own := tmp_path / "own.yml").write_text("- {name: Mine, hosts: nobody}\n")
+    environment = os.environ | {"ANSIBLE_COLLECTIONS_PATH": folders}
+    assert "PLAY [Mine]" in play(str(own), "-i", "localhost,", environment=environment).succeeded().output
