@@ -11,7 +11,7 @@ _DRAWS = 10_000
 _DRAWS_AT_ONCE = 100  # all at once would take 450 MiB for the faults of a day
 
 Array = numpy.ndarray[tuple[int, ...], numpy.dtype[numpy.float64]]
-_MIN_FOR_TREND = 5  # on each side
+MIN_FOR_TREND = 5  # on each side
 _CONFIDENCE = 0.99  # high, because a table has many comparisons; about one in fifty still finds a false difference
 
 
@@ -55,7 +55,7 @@ def difference(before: Sequence[float], after: Sequence[float], *, more_is_bette
     random = numpy.random.default_rng(1)  # a fixed seed
     old, new = medians(before, random), medians(after, random)
     low, high = map(float, numpy.quantile(new / old, ((1 - _CONFIDENCE) / 2, (1 + _CONFIDENCE) / 2)))
-    if min(len(before), len(after)) < _MIN_FOR_TREND:
+    if min(len(before), len(after)) < MIN_FOR_TREND:
         change = Trend.TOO_FEW
     elif low <= 1 <= high:
         change = Trend.NOISE

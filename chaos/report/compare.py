@@ -11,7 +11,7 @@ from rich.table import Table
 
 from chaos.checks.verdict import Word
 from chaos.errors import CannotRun
-from chaos.measures.bootstrap import Difference, Trend, difference
+from chaos.measures.bootstrap import MIN_FOR_TREND, Difference, Trend, difference
 from chaos.records.kinds import fault_name
 from chaos.report.json import VERSION
 from tinysns.runtime.text_files import read_text
@@ -82,7 +82,7 @@ def show_verdicts(console: Console, before: Report, after: Report) -> None:
 
 
 def show_comparison(console: Console, rows: Mapping[str, Difference]) -> None:
-    """Print the table, and a warning if the speed of the machine differs between the runs."""
+    """Print the table, and a warning if it cannot show a regression, or if the machine's speed differs."""
     table = Table(box=None, padding=(0, 1, 0, 0))
     table.add_column("p50 of")
     for heading in ("before", "after", "ratio", "99 % interval"):
@@ -92,5 +92,7 @@ def show_comparison(console: Console, rows: Mapping[str, Difference]) -> None:
         figures = (f"{found.before:,.1f}", f"{found.after:,.1f}", f"{found.after / found.before:.2f}")
         table.add_row(name, *figures, f"{found.low:.2f} - {found.high:.2f}", found.change, style=_STYLE[found.change])
     console.print(table)
+    if all(found.change is Trend.TOO_FEW for name, found in rows.items() if name not in _OF_ALL_WINDOWS):
+        console.print(f"warning: no fault was judged, which takes {MIN_FOR_TREND} samples in each run; raise --windows")
     if _BASELINE in rows and rows[_BASELINE].change in (Trend.BETTER, Trend.WORSE):
         console.print("The baseline has changed, so the machine's speed differed between the runs.")

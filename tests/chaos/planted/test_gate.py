@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from chaos.measures.bootstrap import MIN_FOR_TREND
 from tests.chaos.planted import bugs
 from tests.chaos.planted.planting import Bug, variables_for
 from tests.docs.pages import blocks
@@ -29,12 +30,16 @@ def workspace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
+def gate() -> str:
+    (script,) = (block for block in blocks("docs/chaos.md") if "--budget" in block)
+    return script
+
+
 def run_gate(workspace: Path, *planted: Bug) -> tuple[int, dict[str, Any]]:
     """Run the script as a CI server does, and return its exit status and report."""
-    (script,) = (block for block in blocks("docs/chaos.md") if "--budget" in block)
     environment = os.environ | variables_for(planted) | {"MPLCONFIGDIR": str(workspace / "matplotlib")}
     environment["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-    command = running.as_user("sh", "-ec", script)
+    command = running.as_user("sh", "-ec", gate())
     with subprocess.Popen(command, cwd=workspace, env=environment, start_new_session=True) as shell:
         try:
             status = shell.wait(_TIMEOUT_SECONDS)
@@ -50,6 +55,13 @@ def test_the_gate_passes_twice_on_one_build(workspace: Path) -> None:
     for _ in range(2):
         status, report = run_gate(workspace)
         assert (status, [budget["result"] for budget in report["budgets"]]) == (0, ["held"])
+        assert len(report["faults"]) >= MIN_FOR_TREND, "`sns-chaos compare` cannot judge such runs"
+
+
+def test_the_gate_blames_no_guarantee_if_the_playground_does_not_start(tmp_path: Path) -> None:
+    command = ("sh", "-ec", f"sns() {{ return 1; }}\n{gate()}")
+    assert subprocess.run(command, env=os.environ | {"TMPDIR": str(tmp_path)}, timeout=_TIMEOUT_SECONDS).returncode == 4
+    assert not list(tmp_path.iterdir())
 
 
 def test_the_gate_fails_on_a_slow_failover_and_measures_its_delay(workspace: Path) -> None:

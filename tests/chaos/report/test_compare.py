@@ -36,8 +36,7 @@ def test_four_values_are_too_few_to_compare() -> None:
     assert difference(waits(1, count=4), waits(2, 9)).change is Trend.TOO_FEW
 
 
-def report(path: Path, factor: float, verdict: str = "pass", target: str = "available") -> str:
-    """Return the result of a run with twelve kills."""
+def report(path: Path, factor: float, verdict: str = "pass", target: str = "available", kills: int = 12) -> str:
     faults = [
         {
             "kind": "kill",
@@ -50,8 +49,15 @@ def report(path: Path, factor: float, verdict: str = "pass", target: str = "avai
         for n, (write, timeline) in enumerate(zip(waits(1, factor), waits(2), strict=True))
     ]
     reasons = [] if verdict == "pass" else ["[/red] h2 hangs"]
-    path.write_text(json.dumps({"version": VERSION, "verdict": verdict, "reasons": reasons, "faults": faults}))
+    path.write_text(json.dumps({"version": VERSION, "verdict": verdict, "reasons": reasons, "faults": faults[:kills]}))
     return str(path)
+
+
+@pytest.mark.parametrize(("kills", "status"), [(4, 0), (5, 2)])
+def test_runs_that_are_too_short_to_show_a_regression_get_a_warning(tmp_path: Path, kills: int, status: int) -> None:
+    files = report(tmp_path / "one.json", 1), report(tmp_path / "slower.json", 80, kills=kills)
+    found = CliRunner().invoke(cli, ["compare", *files])
+    assert (found.exit_code, "--windows" in found.output) == (status, status == 0)
 
 
 def test_the_table_and_the_exit_status_show_a_regression(tmp_path: Path) -> None:
