@@ -22,7 +22,7 @@ UNIT = "ms: median (maximum)"
 NET_GAP = (
     "A budget limits the net gap: the longest time between two successes of a Python client, minus this machine's own"
     " delay. It can exceed the downtime, because it covers the whole recovery, logins, and each client's pause between"
-    " calls (up to 50 ms)."
+    " calls (up to 50 ms). It can also be shorter, because older requests may succeed before the first new post."
 )
 
 Rows = Mapping[str, Row]
@@ -111,8 +111,8 @@ def crowd_waits(rows: Rows, size: int) -> Table:
 
 def budget_line(budget: Budget) -> str:
     """Return the limit and the measured value, for formats without a table of budgets."""
-    measured = f"{budget.worst.whole_ms} ms in {budget.worst.place}" if budget.worst else "no such fault"
-    return f"budget of {budget.name}: limit {budget.limit_ms:.10g} ms, measured {measured}"
+    measured = f"measured {budget.worst.whole_ms} ms in {budget.worst.place}" if budget.worst else "no such fault"
+    return f"budget of {budget.name}: limit {budget.limit_ms:.10g} ms, {measured}"
 
 
 def _recovery(row: Row, kind: Client) -> tuple[str, ...]:
