@@ -125,7 +125,7 @@ class Programs:
         while self.is_on:
             user = client.user("bob", token=self.random.choice(("", "a guess")))
             try:
-                await user.post("by an intruder")
+                await (user.post("by an intruder") if self.random.random() < 0.5 else user.delete_post(1))
             except SnsError as e:
                 assert not isinstance(e, Refusal) or e.reason is Reason.DENIED  # noqa: PT017
             else:
