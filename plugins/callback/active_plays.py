@@ -19,8 +19,10 @@ description:
 
 _OWN_PLAYBOOKS = Path(__file__).resolve().parents[2] / "playbooks"
 _OUTPUT = default.CallbackModule
-_print_play, _print_no_hosts = _OUTPUT.v2_playbook_on_play_start, _OUTPUT.v2_playbook_on_no_hosts_matched
-_print_task, _print_retry = _OUTPUT._print_task_banner, _OUTPUT.v2_runner_retry
+_print_play = _OUTPUT.v2_playbook_on_play_start
+_print_no_hosts = _OUTPUT.v2_playbook_on_no_hosts_matched
+_print_task = _OUTPUT._print_task_banner
+_print_retry = _OUTPUT.v2_runner_retry
 _unprinted_plays: list[Any] = []  # the running play, until one of its tasks prints something
 
 
