@@ -10,7 +10,7 @@ from ansible.plugins.callback import CallbackBase, default
 DOCUMENTATION = """
 name: active_plays
 type: aggregate
-short_description: Omit this collection's plays from Ansible's default output if they skip all their tasks
+short_description: Omit the plays of the project's playbooks/ from Ansible's default output if they skip all tasks
 description:
   - Ansible names such a play even without C(display_skipped_hosts), so it seems to restart or remove something.
   - This callback adapts the default one instead of replacing it, because Ansible refuses to run any playbook if it
@@ -29,7 +29,9 @@ _unprinted_plays: list[Any] = []  # the running play, until one of its tasks pri
 def v2_playbook_on_play_start(output: Any, play: Any) -> None:
     output._play = play
     _unprinted_plays[:] = [play]
-    if output.get_option("display_skipped_hosts") or _OWN_PLAYBOOKS not in Path(play.get_path()).resolve().parents:
+    is_ours = _OWN_PLAYBOOKS in Path(play.get_path()).resolve().parents
+    is_subclass = type(output) is not _OUTPUT  # it may print its tasks without the methods below
+    if is_subclass or not is_ours or output.get_option("display_skipped_hosts"):
         _reveal_play(output)
 
 

@@ -357,3 +357,14 @@ def test_our_configuration_leaves_other_playbooks_alone(tmp_path: Path, folders:
     (own := tmp_path / "own.yml").write_text("- {name: Mine, hosts: nobody}\n")
     environment = os.environ | {"ANSIBLE_COLLECTIONS_PATH": folders}
     assert "PLAY [Mine]" in play(str(own), "-i", "localhost,", environment=environment).succeeded().output
+
+
+def test_a_callback_that_names_tasks_in_its_own_way_still_names_our_plays(tmp_path: Path) -> None:
+    (tmp_path / "mine.py").write_text(
+        "from ansible.plugins.callback import default\n"
+        "DOCUMENTATION = 'extends_documentation_fragment: [default_callback, result_format_callback]'\n"
+        "class CallbackModule(default.CallbackModule):\n"
+        "    def _print_task_banner(self, task): pass\n"
+    )
+    environment = os.environ | {"ANSIBLE_STDOUT_CALLBACK": "mine", "ANSIBLE_CALLBACK_PLUGINS": str(tmp_path)}
+    assert "PLAY [" in play("playbooks/destroy.yml", "-i", str(inventory(tmp_path)), environment=environment).output
