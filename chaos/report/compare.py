@@ -2,6 +2,7 @@
 
 import json
 import textwrap
+from collections import defaultdict
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -92,7 +93,16 @@ def show_comparison(console: Console, rows: Mapping[str, Difference]) -> None:
         figures = (f"{found.before:,.1f}", f"{found.after:,.1f}", f"{found.after / found.before:.2f}")
         table.add_row(name, *figures, f"{found.low:.2f} - {found.high:.2f}", found.change, style=_STYLE[found.change])
     console.print(table)
-    if all(found.change is Trend.TOO_FEW for name, found in rows.items() if name not in _OF_ALL_WINDOWS):
-        console.print(f"warning: no fault was judged, which takes {MIN_FOR_TREND} samples in each run; raise --windows")
+    if unjudged := ", ".join(_unjudged_faults(rows)):
+        console.print(f"warning: not judged: {unjudged}; raise --windows until each has {MIN_FOR_TREND} samples")
     if _BASELINE in rows and rows[_BASELINE].change in (Trend.BETTER, Trend.WORSE):
         console.print("The baseline has changed, so the machine's speed differed between the runs.")
+
+
+def _unjudged_faults(rows: Mapping[str, Difference]) -> list[str]:
+    """Return the faults whose rows all have too few values."""
+    trends = defaultdict[str, set[Trend]](set)
+    for name, found in rows.items():
+        if name not in _OF_ALL_WINDOWS:
+            trends[name.partition(", ")[0]].add(found.change)
+    return [fault for fault, found in trends.items() if found == {Trend.TOO_FEW}]

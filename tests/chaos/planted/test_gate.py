@@ -56,6 +56,7 @@ def test_the_gate_passes_twice_on_one_build(workspace: Path) -> None:
         status, report = run_gate(workspace)
         assert (status, [budget["result"] for budget in report["budgets"]]) == (0, ["held"])
         assert len(report["faults"]) >= MIN_FOR_TREND, "`sns-chaos compare` cannot judge such runs"
+        assert report["load"] in gate(), "`sns-chaos compare` would count a lighter load as a regression"
 
 
 def test_the_gate_blames_no_guarantee_if_the_playground_does_not_start(tmp_path: Path) -> None:

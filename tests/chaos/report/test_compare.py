@@ -10,6 +10,7 @@ from click.testing import CliRunner
 from chaos.cli import cli
 from chaos.errors import CannotRun
 from chaos.measures.bootstrap import Trend, difference
+from chaos.report.compare import read_report
 from chaos.report.json import VERSION
 
 pytestmark = pytest.mark.seconds
@@ -54,10 +55,14 @@ def report(path: Path, factor: float, verdict: str = "pass", target: str = "avai
 
 
 @pytest.mark.parametrize(("kills", "status"), [(4, 0), (5, 2)])
-def test_runs_that_are_too_short_to_show_a_regression_get_a_warning(tmp_path: Path, kills: int, status: int) -> None:
+def test_each_fault_that_is_too_rare_to_show_a_regression_is_named(tmp_path: Path, kills: int, status: int) -> None:
     files = report(tmp_path / "one.json", 1), report(tmp_path / "slower.json", 80, kills=kills)
+    slaves = read_report(Path(report(tmp_path / "slaves.json", 1, target="slave")))["faults"]
+    for file in map(Path, files):
+        run = read_report(file)
+        file.write_text(json.dumps(run | {"faults": run["faults"] + slaves}))
     found = CliRunner().invoke(cli, ["compare", *files])
-    assert (found.exit_code, "--windows" in found.output) == (status, status == 0)
+    assert (found.exit_code, "not judged: kill of leader; raise --windows" in found.output) == (status, status == 0)
 
 
 def test_the_table_and_the_exit_status_show_a_regression(tmp_path: Path) -> None:
