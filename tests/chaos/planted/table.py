@@ -90,7 +90,13 @@ CASES = (
     Case(
         LEADERS, LEADERS, bugs.stay_in_first_term, r"term 1 has \d leaders: the nodes \d, \d", plan("minority:leader")
     ),
-    Case(DATA, DATA, bugs.store_other_time, r"at log entry \d+ .*: h1, h3 / h2$"),
+    Case(
+        DATA,
+        DATA,
+        bugs.store_other_time,
+        r"at log entry \d+ .*: h1, h3 / h2(; h2 reported different data in the table posts)?$",
+        may_also_break=(PROCESSES,),  # in a slow run, the masters' own comparison has time to stop h2 from serving
+    ),
     Case(
         PROCESSES,
         "every target recovers",
