@@ -5,6 +5,7 @@ import itertools
 import math
 from collections import Counter
 from contextlib import AsyncExitStack, asynccontextmanager
+from functools import partial
 
 import grpc
 import pytest
@@ -232,6 +233,21 @@ def test_a_backlog_is_reported_within_seconds_and_rejects_only_reads_that_it_has
         assert not any(map(backlog.has_used_up, (0.5, None)))
         await asyncio.sleep(rules.SUSTAINED_SECONDS)
         assert (saturation.cause, backlog.has_used_up(0.01)) == (None, False)
+
+    with asyncio.Runner(loop_factory=VirtualLoop) as runner:
+        runner.run(check())
+
+
+def test_counts_that_fall_between_two_samples_fail_no_call() -> None:
+    async def check() -> None:
+        saturation = Saturation()
+        saturation.is_busy = lambda: False
+        for before, after in itertools.permutations(itertools.product(range(-1, 4), range(4)), 2):
+            for counts in (before, after):
+                saturation.backlog.intake = partial(Intake, *counts)
+                saturation.backlog.note_call(Code.OVERLOADED)
+                await asyncio.sleep(rules.INTERVAL_SECONDS)
+        assert saturation.cause is None
 
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
         runner.run(check())

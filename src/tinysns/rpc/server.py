@@ -99,7 +99,7 @@ class Intake(NamedTuple):
     """The calls since the start of a server that no handler has seen."""
 
     unaccepted: int = 0  # they wait in gRPC's core, or it has rejected them
-    dead: int = 0  # their callers had left when Python accepted them
+    dead: int = 0  # their callers had left when Python accepted them. It can fall: it includes those about to begin
     is_limited: bool = False  # by `max_waiting_calls`. Otherwise, the core rejects almost none
 
 

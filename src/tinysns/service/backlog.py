@@ -52,7 +52,7 @@ class Backlog:
     def _end_interval(self, sample: Intake) -> None:
         begun, ((kind, _),) = self._begun.total(), self._begun.most_common(1)
         growth = sample.unaccepted - max(earlier.unaccepted for earlier in self._samples)
-        expired = sample.dead - self._samples[-1].dead + self._expired
+        expired = max(0, sample.dead - self._samples[-1].dead) + self._expired
         if not self._is_busy():
             self._rejected = sample.unaccepted
         elif growth > MIN_GROWTH * begun or expired > MAX_MISSED_PER_SERVED * begun:
