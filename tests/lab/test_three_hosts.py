@@ -18,6 +18,7 @@ from tests.chaos.watching import wait_for_injection
 from tests.lab import census, chaos_run
 from tests.lab.chaos_run import CHAOS, PACE
 from tests.lab.own_lab import Lab
+from tests.lab.service import wait_until
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 
@@ -95,7 +96,10 @@ def test_a_deploy_that_was_killed_three_times_ends_with_all_processes_running(la
 def test_every_setting_is_used_everywhere_with_any_umask(lab: Lab, three: str) -> None:
     assert lab.run("ssh", "h3", "sns login deployed") == "Login Successful!\n"
     lab.run("ssh", "h2", f"sudo -u sns head -c 0 {BYTE_CODE}")  # of its own Python, whichever the control machine has
-    assert lab.run("ssh", "h2", "sns-sql 'SELECT name FROM users'").count("deployed\n") == 1
+    wait_until(  # a master commits to its database in batches, after the acknowledgement
+        lambda: lab.run("ssh", "h2", "sns-sql 'SELECT name FROM users'").count("deployed\n") == 1,
+        lambda: "the database of h2 has the user",
+    )
     assert "tinysns_master_serving 1.0" in lab.run("ssh", "h3", f"python3 -c '{METRICS}'")
     again = deploy(three, "--diff")
     assert (again.status, again.changed) == (0, {}), again.output
