@@ -251,3 +251,16 @@ def test_counts_that_fall_between_two_samples_fail_no_call() -> None:
 
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
         runner.run(check())
+
+
+def test_a_trickle_of_abandoned_calls_is_no_overload_of_a_busy_master_with_few_reads() -> None:
+    async def check() -> None:
+        saturation = Saturation()
+        saturation.backlog.intake = (Intake(dead=dead) for dead in itertools.count(0, 5)).__next__
+        for _ in range(12):
+            saturation.backlog.note_call(Code.OVERLOADED)
+            await asyncio.sleep(rules.INTERVAL_SECONDS)
+            assert saturation.cause is None
+
+    with asyncio.Runner(loop_factory=VirtualLoop) as runner:
+        runner.run(check())

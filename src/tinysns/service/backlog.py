@@ -14,6 +14,7 @@ from tinysns.domain.problems import Code
 from tinysns.rpc.server import Intake
 
 LATE_SECONDS = 0.05  # a call with less time is at its deadline. A rejection can still reach its caller
+_MIN_CALLS = 20  # per interval. `Intake` counts all methods, so a trickle of other calls would outweigh fewer ones
 
 
 class Backlog:
@@ -53,9 +54,10 @@ class Backlog:
         begun, ((kind, _),) = self._begun.total(), self._begun.most_common(1)
         growth = sample.unaccepted - max(earlier.unaccepted for earlier in self._samples)
         expired = max(0, sample.dead - self._samples[-1].dead) + self._expired
+        calls = max(begun, _MIN_CALLS)
         if not self._is_busy():
             self._rejected = sample.unaccepted
-        elif growth > MIN_GROWTH * begun or expired > MAX_MISSED_PER_SERVED * begun:
+        elif growth > MIN_GROWTH * calls or expired > MAX_MISSED_PER_SERVED * calls:
             self._overload.note_sign(_now())
             self._on_sign(kind)
         delay_seconds = INTERVAL_SECONDS * (sample.unaccepted - self._rejected) / (begun + expired)
