@@ -2,7 +2,6 @@
 
 import json
 import textwrap
-from collections import defaultdict
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -83,7 +82,7 @@ def show_verdicts(console: Console, before: Report, after: Report) -> None:
 
 
 def show_comparison(console: Console, rows: Mapping[str, Difference]) -> None:
-    """Print the table, and a warning if it cannot show a regression, or if the machine's speed differs."""
+    """Print the table, and a warning if the machine's speed differs."""
     table = Table(box=None, padding=(0, 1, 0, 0))
     table.add_column("p50 of")
     for heading in ("before", "after", "ratio", "99 % interval"):
@@ -93,16 +92,13 @@ def show_comparison(console: Console, rows: Mapping[str, Difference]) -> None:
         figures = (f"{found.before:,.1f}", f"{found.after:,.1f}", f"{found.after / found.before:.2f}")
         table.add_row(name, *figures, f"{found.low:.2f} - {found.high:.2f}", found.change, style=_STYLE[found.change])
     console.print(table)
-    if unjudged := ", ".join(_unjudged_faults(rows)):
-        console.print(f"warning: not judged: {unjudged}; raise --windows until each has {MIN_FOR_TREND} samples")
     if _BASELINE in rows and rows[_BASELINE].change in (Trend.BETTER, Trend.WORSE):
         console.print("The baseline has changed, so the machine's speed differed between the runs.")
 
 
-def _unjudged_faults(rows: Mapping[str, Difference]) -> list[str]:
-    """Return the faults whose rows all have too few values."""
-    trends = defaultdict[str, set[Trend]](set)
-    for name, found in rows.items():
-        if name not in _OF_ALL_WINDOWS:
-            trends[name.partition(", ")[0]].add(found.change)
-    return [fault for fault, found in trends.items() if found == {Trend.TOO_FEW}]
+def warn_of_unjudged_faults(console: Console, before: Report, after: Report, rows: Mapping[str, Difference]) -> None:
+    """Name each fault of either run that cannot show a regression."""
+    faults = {fault_name(fault["kind"], fault["target"]) for fault in (*before["faults"], *after["faults"])}
+    judged = {name.partition(", ")[0] for name, found in rows.items() if found.change is not Trend.TOO_FEW}
+    if names := ", ".join(sorted(faults - judged)):
+        console.print(f"warning: not judged: {names}; raise --windows until both runs have {MIN_FOR_TREND} of each")

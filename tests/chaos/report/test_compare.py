@@ -54,7 +54,7 @@ def report(path: Path, factor: float, verdict: str = "pass", target: str = "avai
     return str(path)
 
 
-@pytest.mark.parametrize(("kills", "status"), [(4, 0), (5, 2)])
+@pytest.mark.parametrize(("kills", "status"), [(0, 0), (4, 0), (5, 2)])
 def test_each_fault_that_is_too_rare_to_show_a_regression_is_named(tmp_path: Path, kills: int, status: int) -> None:
     files = report(tmp_path / "one.json", 1), report(tmp_path / "slower.json", 80, kills=kills)
     slaves = read_report(Path(report(tmp_path / "slaves.json", 1, target="slave")))["faults"]
