@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import subprocess
 import sys
 from collections.abc import Callable
@@ -184,7 +185,7 @@ def test_the_commands_in_the_manual_undo_a_restore(tmp_path: Path, backup: Path)
     manual = (Path(__file__).parents[2] / "docs/operations.md").read_text()
     commands = "\n".join(re.findall(r"(?m)^    (.*)", manual.partition("### Undo a restore")[2].partition("###")[0]))
     commands = commands.replace("/srv/data/tinysns", str(host.data)).replace("sudo ", "")
-    commands = commands.replace("/usr/local/bin/sns", f"{sys.executable} -m tinysns.cli")
+    commands = commands.replace("/usr/local/bin/sns", f"{shlex.quote(sys.executable)} -m tinysns.cli")
     printed = json.loads(subprocess.check_output(("sh", "-ec", commands), env=os.environ | {"HOME": str(tmp_path)}))
     assert (printed["applied_index"], printed["incomplete_tables"]) == (AGE + 1, [])
 

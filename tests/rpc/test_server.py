@@ -3,6 +3,7 @@
 import asyncio
 import os
 import resource
+import shlex
 import socket
 import subprocess
 import sys
@@ -144,7 +145,8 @@ async def test_a_client_stays_connected_exactly_as_long_as_its_host_answers() ->
     unshared = unshare("--net")
 
     async def outcome(state: str) -> str:
-        alone = f"ip link set lo up && exec {sys.executable} {Path(__file__).with_name('vanishing.py')} {state}"
+        program = shlex.join((sys.executable, str(Path(__file__).with_name("vanishing.py"))))
+        alone = f"ip link set lo up && exec {program} {state}"
         process = await asyncio.create_subprocess_exec(*unshared, "bash", "-c", alone, stdout=subprocess.PIPE)
         return (await process.communicate())[0].decode()
 

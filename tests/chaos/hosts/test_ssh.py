@@ -1,6 +1,7 @@
 """The SSH settings of a host are those that `ssh -G` prints."""
 
 import dataclasses
+import shlex
 import socket
 import subprocess
 import sys
@@ -61,7 +62,7 @@ def test_a_proxy_connects(tmp_path: Path, passes: str) -> None:
     (tmp_path / "pass_on.py").write_text(PASS_ON if passes == "yes" else relay)
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
-        config = f"ProxyCommand {sys.executable} {tmp_path}/pass_on.py %p\nProxyUseFdpass {passes}\n"
+        config = f"ProxyCommand {shlex.quote(sys.executable)} {tmp_path}/pass_on.py %p\nProxyUseFdpass {passes}\n"
         connection = connect(find_settings(host(tmp_path, config, port=port)))
         if passes == "yes":
             accepted, _ = server.accept()
