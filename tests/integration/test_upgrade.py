@@ -176,6 +176,11 @@ async def test_masters_of_two_releases_lead_each_other_exchange_snapshots_and_ro
         for name in (leader, first):
             service.kill_host(name)
         hosts.restart(first, earlier)
+
+        async def knows_its_term() -> bool:  # a status has the term 0 until the member's first event
+            return (await hosts.status(first)).term > 0
+
+        await until(knows_its_term, f"{first} has read its term")
         opened = await hosts.status(first)  # it runs alone, so all that it knows is from its own disk
         assert 1 < opened.first_index < opened.last_index
         assert opened.last_index >= written.commit_index
