@@ -14,7 +14,9 @@ from tinysns.domain.problems import Code
 from tinysns.rpc.server import Intake
 
 LATE_SECONDS = 0.05  # a call with less time is at its deadline. A rejection can still reach its caller
-_MIN_CALLS = 20  # per interval. `Intake` counts all methods, so a trickle of other calls would outweigh fewer ones
+# An interval counts as having at least this many calls. `Intake` also counts methods that never reach `note_call`, so
+# a few abandoned health checks would otherwise look like an overload.
+_MIN_CALLS = 20
 
 
 class Backlog:
