@@ -101,4 +101,5 @@ def warn_of_unjudged_faults(console: Console, before: Report, after: Report, row
     faults = {fault_name(fault["kind"], fault["target"]) for fault in (*before["faults"], *after["faults"])}
     judged = {name.partition(", ")[0] for name, found in rows.items() if found.change is not Trend.TOO_FEW}
     if names := ", ".join(sorted(faults - judged)):
-        console.print(f"warning: not judged: {names}; raise --windows until both runs have {MIN_FOR_TREND} of each")
+        advice = f"raise --windows or extend --faults until both runs have {MIN_FOR_TREND} of each"
+        console.print(f"warning: not judged: {names}; {advice}")
