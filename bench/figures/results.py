@@ -90,9 +90,12 @@ def _derive_stamp(file: Path, content: dict[str, Any], command: str) -> Stamp:
     stamp = stamp_now(command)
     if "verdict" in content:  # the report of a chaos run
         lab = "" if "--local" in content["command"] else "lab/hosts exec "
-        commit = content["revision"] or "unknown"
         return replace(
-            stamp, command=f"{lab}.venv/bin/{content['command']}", day=content["started"][:10], commit=commit
+            stamp,
+            command=f"{lab}.venv/bin/{content['command']}",
+            day=content["started"][:10],
+            version=content.get("release") or stamp.version,
+            commit=content["revision"] or "unknown",
         )
     if content.get("options"):
         command = f'{command} BENCH="{content["options"]}"'

@@ -118,7 +118,8 @@ def example(result: Result) -> Iterator[Block]:
     _take_picture(page, _EXAMPLE.with_suffix(".png"))
     shutil.copyfile(page, _EXAMPLE)
     picture = "![A report: the verdict, a table of downtimes, and a chart of the run](chaos-report.png)"
-    yield Block(CHAOS, "example", paragraphs(picture, f"`{result.stamp.command}` made this report."))
+    origin = f"Version {result.stamp.version} made this report with `{result.stamp.command}`."
+    yield Block(CHAOS, "example", paragraphs(picture, origin))
 
 
 def _take_picture(page: Path, picture: Path) -> None:

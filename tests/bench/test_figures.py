@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner, Result
+from packaging.version import Version
 
 from bench.crowd.rows import ROWS
 from bench.crowd.sizes import Sizes
@@ -27,6 +28,8 @@ from chaos.report import build
 from tests.chaos.factories import MS, append, write_run
 from tests.chaos.lasting_run import simulate_lasting
 from tests.chaos.simulated_run import SHAM_NS, SIGNAL_NS, simulate
+from tests.integration.earlier_releases import COMMITS
+from tinysns import __version__
 
 pytestmark = pytest.mark.git
 
@@ -81,6 +84,26 @@ def assert_readme_agrees() -> None:
 def test_every_figure_of_the_readme_is_in_the_page_of_figures(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
     assert_readme_agrees()
+
+
+@pytest.mark.parametrize("part", PARTS)
+def test_no_block_is_older_than_the_last_release(part: str) -> None:
+    last_release = max(version for version in map(Version, (*COMMITS, __version__)) if not version.is_prerelease)
+    block = read_block(ROOT / (CHAOS if part == "example" else FIGURES), part)
+    versions = re.findall(r"^\*?Version ([\w.]+)", block, re.MULTILINE)
+    advice = f'measure it again with `make figures FIGURES="--only {part}"`'
+    assert versions, f"the block names no version; {advice}"
+    assert min(map(Version, versions)) >= last_release, advice
+
+
+@pytest.mark.usefixtures("empty_picture")
+def test_the_report_of_an_earlier_release_keeps_its_version(checkout: Path) -> None:
+    simulate(checkout)
+    build(checkout)
+    report = json.loads(Path("report.json").read_text())
+    Path("report.json").write_text(json.dumps(report | {"release": "0.8.0"}))
+    assert run("--hour", ".").exception is None
+    assert "*Version 0.8.0," in read_block(FIGURES, "hour")
 
 
 def test_a_part_rewrites_only_its_block_and_names_its_machine_there(checkout: Path) -> None:
