@@ -26,7 +26,6 @@ std::unique_ptr<Sns::Stub> connect(const std::string& router) {
   request.set_router(router);
   Masters masters;
   if (!Router::NewStub(grpc::CreateChannel(router, plaintext))->GetMasters(&context, request, &masters).ok()) return {};
-  if (masters.addresses().empty()) fail("this example needs Tiny SNS 0.9.0 or later");
   std::string target;
   for (const auto& address : masters.addresses()) target += (target.empty() ? "ipv4:" : ",") + address;
   grpc::ChannelArguments options;

@@ -55,10 +55,9 @@ func findMasters(routers []string) (masters []resolver.Address) {
 		connection.Close()
 		if isTemporary(err) {
 			log.Print("waiting for a router: ", err)
-		} else if len(must(reply, err).Addresses) == 0 {
-			log.Fatal("this example needs Tiny SNS 0.9.0 or later")
+			continue
 		}
-		for _, address := range reply.GetAddresses() {
+		for _, address := range must(reply, err).Addresses {
 			masters = append(masters, resolver.Address{Addr: address})
 		}
 	}

@@ -28,7 +28,6 @@ const { addresses } = await Promise.any(
   routers.map((router) => call(new Router(router, plaintext), "getMasters", { router }, patient())),
 );
 clearTimeout(notice);
-if (addresses.length === 0) throw new Error("this example needs Tiny SNS 0.9.0 or later");
 const sns = new Sns(`ipv4:${addresses.join(",")}`, plaintext, {
   "grpc.service_config": readFileSync(`${proto}/service_config.json`, "utf8"),
   "grpc.initial_reconnect_backoff_ms": 100,

@@ -5,12 +5,9 @@ import os
 import sys
 
 import pytest
-from grpc import StatusCode
 
-from tests.client.double import Cluster
 from tests.integration.checks import digests_agree
-from tinysns.client import Client, Definite, UpgradeNeeded
-from tinysns.domain.levels import OLDEST
+from tinysns.client import Client, Definite
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 
 pytestmark = pytest.mark.cluster
@@ -100,10 +97,3 @@ async def test_the_command_deletes_a_post_once(service: LocalCluster, tag: str) 
         command = (sys.executable, "-m", "tinysns.cli", "delete", tag + "ann", str(position))
         sns = await asyncio.create_subprocess_exec(*command, env=os.environ | {"SNS_ROUTERS": service.router})
         assert await sns.wait() == status
-
-
-async def test_servers_without_the_call_need_an_upgrade() -> None:
-    async with Cluster(level=OLDEST) as cluster, Client(cluster.router_addresses, limits=HOWEVER_SLOW) as client:
-        cluster.around["DeletePost"] = lambda _, context, __: context.abort(StatusCode.UNIMPLEMENTED)
-        with pytest.raises(UpgradeNeeded, match=r"upgrade .* 0\.3\.0"):
-            await client.delete_post("ann", 1)

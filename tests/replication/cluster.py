@@ -48,7 +48,6 @@ class _Service(master_pb2_grpc.MasterServicer):
             node=member.node,
             short_of_space=member.replica.is_short,
             retention_posts=member.settings.retention_posts,
-            deletes_posts=True,
             data_cause=encode_problem(member.replica.data.cause),
         )
 

@@ -66,7 +66,7 @@ async def test_the_limit_of_one_host_deletes_no_post(tmp_path: Path, level: int,
         strict = await restart(cluster, 1, limit=2)
         await post(strict, 10)
         await cluster.lead(1)
-        await until(lambda: len(strict.replica.survey.voters) == 2, "h1 has asked the others")
+        await until(lambda: strict.replica.retention._all_answered, "h1 has asked the others")
         await post(strict, 10)
         await cluster.members[3].kill()
         await post(strict, 10)

@@ -8,7 +8,7 @@ import pytest
 
 from tests.service.support import Member, Writer, fails, members
 from tests.waiting import until
-from tinysns.domain import writes
+from tinysns.domain import levels, writes
 from tinysns.domain.names import MAX_BATCH_POSTS
 from tinysns.wire.v1 import sns_pb2
 
@@ -74,6 +74,18 @@ def test_one_key_names_another_write_for_each_kind_and_argument() -> None:
     assert len({writes.session_of_key(write, key) for write in all_writes for key in "kl"}) == 2 * len(all_writes)
 
 
+def test_keys_have_the_sessions_under_which_earlier_releases_stored_them() -> None:
+    stored = {
+        writes.Login("a"): 0x0B1100F3ECC990F3,
+        writes.Follow("a", "b"): 0x1E58094B90FBD12D,
+        writes.Unfollow("a", "b"): 0x2BCCA1BBB0CE733A,
+        writes.Post("a", ("b", "é")): 0xB9BCCBB1AAF4195C,
+        writes.Register("a", 32 * b"\1"): 0x3401382D098C98D2,
+        writes.Deletion("a", 7): 0xBF31EBFDFF29E1F1,
+    }
+    assert {write: writes.session_of_key(write, "k") for write in stored} == stored
+
+
 async def test_a_key_on_a_stream_is_the_same_key(master: Member) -> None:
     await prepare(master)
     reply = await call(master, "CreatePost", "key")
@@ -114,6 +126,33 @@ async def test_a_rejection_is_a_definite_status_also_for_a_retry(
 async def test_a_write_without_a_key_does_not_enter_the_log(master: Member, method: str) -> None:
     assert await fails(call(master, method, ""), "INVALID_ARGUMENT", "`key`") == ("NO_KEY", True)
     assert master.submitter.applied_index == master.submitter.waits == 0
+
+
+async def test_a_deletion_needs_no_key_and_only_a_key_repeats_its_reply(master: Member) -> None:
+    await prepare(master)
+    first = (await call(master, "CreatePost")).position
+    for position, key, found in ((first, "", [True, False]), (first + 1, "key", [True, True])):
+        assert [(await call(master, "DeletePost", key, author="ann", position=position)).found for _ in "12"] == found
+    assert await texts(master) == []
+    await master.register("ann")
+    assert await fails(call(master, "DeletePost", "", author="ann", position=1), "PERMISSION_DENIED") == (
+        "DENIED",
+        True,
+    )
+
+
+async def test_a_deletion_below_its_level_is_rejected_only_after_a_read_barrier(master: Member) -> None:
+    await prepare(master)
+    deletion = {"author": "ann", "position": (await call(master, "CreatePost")).position}
+    master.submitter.level = levels.ONE_LIMIT
+    rejected = call(master, "DeletePost", **deletion)
+    assert await fails(rejected, "FAILED_PRECONDITION", "finish_upgrade.yml") == ("UPGRADE_NEEDED", True)
+
+    async def apply_the_rise() -> None:
+        master.submitter.level = levels.NEWEST
+
+    master.submitter.read_barrier = apply_the_rise
+    assert (await call(master, "DeletePost", **deletion)).found
 
 
 async def test_a_temporary_failure_is_indefinite_because_an_earlier_attempt_may_take_effect(tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ import pytest
 from tests.storage.logs import Log, digest, entry, item_entry, outcomes
 from tinysns.domain.positions import position_at
 from tinysns.domain.writes import Command, Deletion, Login, Outcome, Post, Register
-from tinysns.storage import backups
+from tinysns.storage import backups, pages
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.retention import Expiry
 from tinysns.storage.state import StateMachine
@@ -27,7 +27,8 @@ def test_only_an_earlier_post_is_deleted(tmp_path: Path, position: int, kept: in
         one_by_one.apply([one], one[0])
     assert digest(at_once) == digest(one_by_one)
     lookups = Lookups(at_once)
-    assert sum(lookups.has_post("ann", position_at(index, 0)) for index in (2, 4)) == kept
+    with lookups.view() as view:
+        assert len(pages.by_author(view, "ann", 0, 5, forwards=True)[0]) == kept
     for opened in (lookups, at_once, one_by_one):
         opened.close()
 

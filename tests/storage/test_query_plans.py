@@ -58,8 +58,8 @@ def _use_everything(folder: Path) -> None:
     with mock.patch("shutil.disk_usage", return_value=mock.Mock(free=0)):  # it counts whether the index fits
         StateMachine.open(folder / "state", CLUSTER).close()
     with closing(StateMachine.open(folder / "state", CLUSTER)) as machine, closing(Lookups(machine)) as lookups:
-        position = _write(machine)
-        _read(lookups, position)
+        _write(machine)
+        _read(lookups)
         _maintain(machine, folder)
     remove_write_ahead_log(path, 1 << 40)
 
@@ -69,8 +69,8 @@ def _apply(machine: StateMachine, item: Item) -> None:
     machine.apply([item_entry(index, item)], index)
 
 
-def _write(machine: StateMachine) -> int:
-    """Make every kind of write. Return the position of a post that stays."""
+def _write(machine: StateMachine) -> None:
+    """Make every kind of write."""
     log = Log(machine)
     log.login("ann", "bob")
     log.follow("bob", "ann")
@@ -78,13 +78,11 @@ def _write(machine: StateMachine) -> int:
     _apply(machine, Deletion("ann", position + 1))
     log.unfollow("bob", "ann")
     log.do(Register("bob", b"\1" * 32))
-    return position
 
 
-def _read(lookups: Lookups, position: int) -> None:
+def _read(lookups: Lookups) -> None:
     lookups.newest("bob", 5)
     lookups.start_of_newest("bob", 5)
-    lookups.has_post("ann", position)
     lookups.deletions("bob", (0, 0), 100, 10)
     lookups.follow_spans("bob")
     lookups.following("bob")

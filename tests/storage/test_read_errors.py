@@ -42,7 +42,7 @@ def test_a_failed_read_of_a_query_names_the_disk(log: Log) -> None:
         lookups.view(),
         failing_reads(log.machine.database()),
     ):
-        lookups.has_post("ann", 1)
+        lookups.token_of("ann")
     with pytest.raises(StateError, match=BOTH_CAUSES):
         raise reported[0]
 

@@ -91,7 +91,7 @@ class CursorAhead(Definite):
 
 
 class UpgradeNeeded(Definite):
-    """A master runs an older release, which does not have this call."""
+    """A master runs an older release, which does not have this call, or the cluster has not finished its upgrade."""
 
     reason = Reason.UPGRADE_NEEDED
 

@@ -42,8 +42,6 @@ class Survey:
         self._problems, self._changed = problems, changed
         self.peers = Peers(settings)
         self._wanted = asyncio.Event()
-        self.voters: Statuses = {}
-        """The answers of the other voters in the last survey."""
 
     def hurry(self) -> None:
         """Start the next survey at once."""
@@ -59,9 +57,8 @@ class Survey:
                     await self._wanted.wait()
             self._wanted.clear()
             found = await self._ask(self._readers())
-            self.voters = self._by_member(found, self._readers())
             self._note_space(found)
-            await self._limit.update(self.voters, self.ask_voters)
+            await self._limit.update(self._by_member(found, self._readers()), self.ask_voters)
             is_near = any(status.free_bytes < near_bytes for status in found.values())
             is_urgent = is_near or self._problems.is_short or self._limit.is_due
 

@@ -22,7 +22,7 @@ from tinysns.wire.v1 import router_pb2 as pb
 from tinysns.wire.v1 import router_pb2_grpc, sns_pb2
 
 # Masters only need to see that this router is alive, so it does not answer every report. After an election, all of them
-# report at once, while the processors are busy. This is just below the report interval of release 0.3.0.
+# report at once, while the processors are busy.
 ANSWER_EVERY_SECONDS = 0.95
 
 

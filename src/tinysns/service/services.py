@@ -36,8 +36,8 @@ class Services:
         submitter.add_listener(self.hub)
         timelines = self.timelines = Timelines(self.hub, self.reads, self.counters)
         v1.SnsService(submitter, timelines, settings.hold_seconds).add_to(server)
-        self.writes = UnaryWrites(submitter, self.counters, settings.hold_seconds)
-        server.add_registered_method_handlers(v1.SERVICE, self.writes.handlers())  # with their own queues, like reads
+        writes = UnaryWrites(submitter, self.counters, settings.hold_seconds)
+        server.add_registered_method_handlers(v1.SERVICE, writes.handlers())  # with their own queues, like reads
         service = LocalService(submitter, timelines, settings.hold_seconds)
         self.gateway = Gateway(service, tasks, settings)
         server.add_generic_rpc_handlers(self.gateway.handlers())

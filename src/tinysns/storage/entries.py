@@ -32,7 +32,10 @@ class LevelRise:
 
 
 Item = Expiry | Deletion | LevelRise
-"""A log item that is no command. It has no session, because a second one does no harm."""
+"""A log item that is no command. It has no session, because a second one does no harm.
+
+Only releases up to 0.9.0 have written a Deletion in this form.
+"""
 
 _MESSAGES = {Expiry: retention_pb2.Expiry, Deletion: retention_pb2.Deletion, LevelRise: retention_pb2.LevelRise}
 

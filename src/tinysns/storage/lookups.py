@@ -131,12 +131,6 @@ class Lookups:
         with self._views.view() as view:
             return pages.start_of_newest(view, user, count)
 
-    def has_post(self, author: str, position: int) -> bool:
-        with self._views.view() as view:
-            query = "SELECT 1 FROM posts WHERE author = ? AND position = ?"
-            is_kept = view.gone_position() < position < FOREVER
-            return is_kept and view.database.execute(query, (author, position)).fetchone() is not None
-
     def deletions(self, user: str, after: tuple[int, int], last_index: int, limit: int) -> list[StoredDeletion]:
         """Return the next deletions from the user's timeline, up to the log entry `last_index`.
 

@@ -16,7 +16,7 @@ from tinysns.rpc.bearer import bearer
 from tinysns.runtime.tasks import Tasks
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineEnd, TimelineNews, TimelineOrder, TimelineRequest
 
-# The longest usual message with stored posts, which masters of release 0.4.0 send.
+# The longest typical message with stored posts.
 PAGE_BYTES = 256 * 1024
 # Timelines share messages of 4 KiB on a slow line, and four masters may send theirs at the same time.
 _MAX_SHARED_BYTES = 16 * 1024
@@ -62,7 +62,7 @@ class TimelineStream(Stream[TimelineOrder, TimelineNews]):
         self._posts_bytes = 0  # of the last message with posts
         self._last = 0
         self._orders = deque[TimelineOrder]()
-        self._max_more_orders = 0  # a master of release 0.4.0 would ignore them
+        self._max_more_orders = 0  # until the master has named its limit
         self._order(TimelineOrder(heartbeats=True, shared_messages=True))
 
     @property

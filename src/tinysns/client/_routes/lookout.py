@@ -54,7 +54,7 @@ class Lookout:
 
     def note_route(self, route: Route) -> None:
         """Record a message of the first router."""
-        if not route.local_master:  # it names no master, or is of release 0.4.0
+        if not route.local_master:
             return
         self._route = route
         is_needed = (route.clients > pace.FEW_CLIENTS or route.leader == route.local_master) and len(route.routers) > 1

@@ -59,7 +59,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class MasterStatus(_message.Message):
-    __slots__ = ("name", "address", "node", "cluster_id", "incarnation", "pid", "serving", "problem", "role", "leader", "leader_address", "term", "first_index", "last_index", "commit_index", "applied_index", "users", "posts_delivered", "open_streams", "local_reads", "forwarded_writes", "local_writes", "snapshots_installed", "free_bytes", "resident_bytes", "release", "fsync", "started_unix_ns", "free_inodes", "fsyncs", "turns", "wakes", "pending_writes", "fsync_usual_ms", "log_bytes", "voters", "learners", "router_problems", "short_of_space", "retention_posts", "deletes_posts", "reader", "listed", "next_node", "level", "release_level", "aside", "cause", "router_causes", "link_cause", "load_cause", "data_cause", "compared_seconds_ago")
+    __slots__ = ("name", "address", "node", "cluster_id", "incarnation", "pid", "serving", "problem", "role", "leader", "leader_address", "term", "first_index", "last_index", "commit_index", "applied_index", "users", "posts_delivered", "open_streams", "local_reads", "forwarded_writes", "local_writes", "snapshots_installed", "free_bytes", "resident_bytes", "release", "started_unix_ns", "free_inodes", "fsyncs", "turns", "wakes", "pending_writes", "fsync_usual_ms", "log_bytes", "voters", "learners", "router_problems", "short_of_space", "retention_posts", "reader", "listed", "next_node", "level", "release_level", "aside", "cause", "router_causes", "link_cause", "load_cause", "data_cause", "compared_seconds_ago")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
@@ -86,7 +86,6 @@ class MasterStatus(_message.Message):
     FREE_BYTES_FIELD_NUMBER: _ClassVar[int]
     RESIDENT_BYTES_FIELD_NUMBER: _ClassVar[int]
     RELEASE_FIELD_NUMBER: _ClassVar[int]
-    FSYNC_FIELD_NUMBER: _ClassVar[int]
     STARTED_UNIX_NS_FIELD_NUMBER: _ClassVar[int]
     FREE_INODES_FIELD_NUMBER: _ClassVar[int]
     FSYNCS_FIELD_NUMBER: _ClassVar[int]
@@ -100,7 +99,6 @@ class MasterStatus(_message.Message):
     ROUTER_PROBLEMS_FIELD_NUMBER: _ClassVar[int]
     SHORT_OF_SPACE_FIELD_NUMBER: _ClassVar[int]
     RETENTION_POSTS_FIELD_NUMBER: _ClassVar[int]
-    DELETES_POSTS_FIELD_NUMBER: _ClassVar[int]
     READER_FIELD_NUMBER: _ClassVar[int]
     LISTED_FIELD_NUMBER: _ClassVar[int]
     NEXT_NODE_FIELD_NUMBER: _ClassVar[int]
@@ -139,7 +137,6 @@ class MasterStatus(_message.Message):
     free_bytes: int
     resident_bytes: int
     release: str
-    fsync: bool
     started_unix_ns: int
     free_inodes: int
     fsyncs: int
@@ -153,7 +150,6 @@ class MasterStatus(_message.Message):
     router_problems: _containers.RepeatedScalarFieldContainer[str]
     short_of_space: bool
     retention_posts: int
-    deletes_posts: bool
     reader: bool
     listed: _containers.RepeatedCompositeFieldContainer[ListedMember]
     next_node: int
@@ -166,7 +162,7 @@ class MasterStatus(_message.Message):
     load_cause: _problem_pb2.Problem
     data_cause: _problem_pb2.Problem
     compared_seconds_ago: float
-    def __init__(self, name: _Optional[str] = ..., address: _Optional[str] = ..., node: _Optional[int] = ..., cluster_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., pid: _Optional[int] = ..., serving: _Optional[bool] = ..., problem: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., first_index: _Optional[int] = ..., last_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., users: _Optional[int] = ..., posts_delivered: _Optional[int] = ..., open_streams: _Optional[int] = ..., local_reads: _Optional[int] = ..., forwarded_writes: _Optional[int] = ..., local_writes: _Optional[int] = ..., snapshots_installed: _Optional[int] = ..., free_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., release: _Optional[str] = ..., fsync: _Optional[bool] = ..., started_unix_ns: _Optional[int] = ..., free_inodes: _Optional[int] = ..., fsyncs: _Optional[int] = ..., turns: _Optional[int] = ..., wakes: _Optional[int] = ..., pending_writes: _Optional[int] = ..., fsync_usual_ms: _Optional[float] = ..., log_bytes: _Optional[int] = ..., voters: _Optional[_Iterable[int]] = ..., learners: _Optional[_Iterable[int]] = ..., router_problems: _Optional[_Iterable[str]] = ..., short_of_space: _Optional[bool] = ..., retention_posts: _Optional[int] = ..., deletes_posts: _Optional[bool] = ..., reader: _Optional[bool] = ..., listed: _Optional[_Iterable[_Union[ListedMember, _Mapping]]] = ..., next_node: _Optional[int] = ..., level: _Optional[int] = ..., release_level: _Optional[int] = ..., aside: _Optional[bool] = ..., cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., router_causes: _Optional[_Iterable[_Union[_problem_pb2.Problem, _Mapping]]] = ..., link_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., load_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., data_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., compared_seconds_ago: _Optional[float] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., address: _Optional[str] = ..., node: _Optional[int] = ..., cluster_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., pid: _Optional[int] = ..., serving: _Optional[bool] = ..., problem: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., first_index: _Optional[int] = ..., last_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., users: _Optional[int] = ..., posts_delivered: _Optional[int] = ..., open_streams: _Optional[int] = ..., local_reads: _Optional[int] = ..., forwarded_writes: _Optional[int] = ..., local_writes: _Optional[int] = ..., snapshots_installed: _Optional[int] = ..., free_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., release: _Optional[str] = ..., started_unix_ns: _Optional[int] = ..., free_inodes: _Optional[int] = ..., fsyncs: _Optional[int] = ..., turns: _Optional[int] = ..., wakes: _Optional[int] = ..., pending_writes: _Optional[int] = ..., fsync_usual_ms: _Optional[float] = ..., log_bytes: _Optional[int] = ..., voters: _Optional[_Iterable[int]] = ..., learners: _Optional[_Iterable[int]] = ..., router_problems: _Optional[_Iterable[str]] = ..., short_of_space: _Optional[bool] = ..., retention_posts: _Optional[int] = ..., reader: _Optional[bool] = ..., listed: _Optional[_Iterable[_Union[ListedMember, _Mapping]]] = ..., next_node: _Optional[int] = ..., level: _Optional[int] = ..., release_level: _Optional[int] = ..., aside: _Optional[bool] = ..., cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., router_causes: _Optional[_Iterable[_Union[_problem_pb2.Problem, _Mapping]]] = ..., link_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., load_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., data_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., compared_seconds_ago: _Optional[float] = ...) -> None: ...
 
 class ListedMember(_message.Message):
     __slots__ = ("name", "node", "reader")

@@ -155,8 +155,8 @@ class SnsServicer:
         raise NotImplementedError('Method not implemented!')
 
     def DeletePost(self, request, context):
-        """Deletes a post. Without a key, or below level 5, a retry does no harm, but can report that it found no post.
-        Below level 3, it fails with UNAVAILABLE, MEMBER_DOWN until all voters are up.
+        """Deletes a post. Without a key, a retry does no harm, but can report that it found no post.
+        Below level 5, it fails with FAILED_PRECONDITION, UPGRADE_NEEDED.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
