@@ -1,14 +1,18 @@
 """Commands on the wire: what goes out comes in, and the door refuses what must not enter the log."""
 
 import string
+from dataclasses import asdict
+from typing import get_args, get_type_hints
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tinysns.codec import command_from_wire, command_to_wire
+from tinysns.client.results import decode_batch
+from tinysns.codec import command_from_wire, command_to_wire, serialised_with_posts
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS, Refused
-from tinysns.domain.writes import Command, Deletion, Follow, Login, Post, Register, Unfollow
+from tinysns.domain.posts import StoredPost
+from tinysns.domain.writes import KINDS, Command, Deletion, Follow, Login, Post, Register, Unfollow, Write
 from tinysns.rpc.server import MAX_RECEIVED_BYTES
 from tinysns.wire.v1 import sns_pb2
 
@@ -40,6 +44,24 @@ COMMANDS = st.builds(
 @given(COMMANDS)
 def test_a_command_comes_back_from_the_wire_as_it_was(command: Command) -> None:
     assert command_from_wire(command_to_wire(command)) == command
+
+
+def test_each_write_has_a_row_and_messages_with_its_fields() -> None:
+    command = sns_pb2.Command.DESCRIPTOR
+    assert set(KINDS) == set(get_args(Write))
+    assert {row.field for row in KINDS.values()} == {one.name for one in command.oneofs[0].fields} - {"keyed"}
+    for kind, row in KINDS.items():
+        method = sns_pb2.DESCRIPTOR.services_by_name["Sns"].methods_by_name[row.method]
+        for message in (command.fields_by_name[row.field].message_type, method.input_type):
+            assert {*message.fields_by_name} - {"key"} == {*kind.__match_args__}, message.name
+        assert {*method.output_type.fields_by_name} - {"position"} == {row.done_field} - {""}
+
+
+def test_each_field_of_a_stored_post_reaches_the_library() -> None:
+    post = StoredPost(*(kind(n) for n, kind in enumerate(get_type_hints(StoredPost).values(), 1)))
+    message = sns_pb2.Posts.FromString(serialised_with_posts(sns_pb2.Posts(), [post]))
+    assert [asdict(one) for one in decode_batch(message, 0)] == [post._asdict()]
+    assert {*sns_pb2.TimelinePost.DESCRIPTOR.fields_by_name} == {*post._fields}
 
 
 def test_servers_accept_the_largest_batch() -> None:

@@ -1,11 +1,33 @@
-"""Convert writes between the `Command` of domain/writes.py and the one of sns.proto.
+"""Convert writes and posts between the values of domain/ and the messages of sns.proto.
 
-The client library and the masters' storage both need this, and neither imports the other.
+The client library and the masters both need this, and neither imports the other. Fields are matched by their names.
 """
 
+from collections.abc import Callable, Iterable
+from operator import attrgetter
+from typing import get_origin, get_type_hints
+
+from google.protobuf.message import Message
+
 from tinysns.domain.names import Refused
-from tinysns.domain.writes import Command, Deletion, Follow, Login, Post, Register, Unfollow, Write, check_write
+from tinysns.domain.posts import PostRow, StoredPost
+from tinysns.domain.writes import KINDS, Command, Write, check_write
 from tinysns.wire.v1 import sns_pb2
+
+
+def reader_of(kind: type[Write]) -> Callable[[Message], Write]:
+    """Return a function that takes a write of this kind from any message with its fields, without validation."""
+
+    def repeated(name: str) -> Callable[[Message], object]:
+        return lambda message: tuple(getattr(message, name)[:])  # an iterator over the field is slower
+
+    hints = get_type_hints(kind)
+    getters = [repeated(name) if get_origin(hint) is tuple else attrgetter(name) for name, hint in hints.items()]
+    create: Callable[..., Write] = kind
+    return lambda message: create(*[get(message) for get in getters])
+
+
+_READERS = {row.field: reader_of(kind) for kind, row in KINDS.items()}
 
 
 def command_to_wire(command: Command) -> sns_pb2.Command:
@@ -26,20 +48,12 @@ def command_to_wire(command: Command) -> sns_pb2.Command:
 
 
 def _set_write(message: sns_pb2.Command, write: Write) -> None:
-    match write:
-        case Post(author, texts):
-            message.post.author = author
-            message.post.texts.extend(texts)
-        case Login(user):
-            message.login.user = user
-        case Follow(user, target):
-            message.follow.user, message.follow.target = user, target
-        case Unfollow(user, target):
-            message.unfollow.user, message.unfollow.target = user, target
-        case Register(user, token_sha256):
-            message.register.user, message.register.token_sha256 = user, token_sha256
-        case Deletion(author, position):
-            message.deletion.author, message.deletion.position = author, position
+    inner = getattr(message, KINDS[type(write)].field)
+    for name in write.__match_args__:
+        if isinstance(value := getattr(write, name), tuple):
+            getattr(inner, name).extend(value)
+        else:
+            setattr(inner, name, value)
 
 
 def command_from_wire(message: sns_pb2.Command) -> Command:
@@ -50,7 +64,7 @@ def command_from_wire(message: sns_pb2.Command) -> Command:
         raise Refused("a write needs a number: 1, 2, 3 and so on within its session")
     command = read_command(message)
     if command is None:
-        raise Refused("the command holds no write; it must be a login, follow, unfollow, post, register or deletion")
+        raise Refused(f"the command holds no write; set one of {', '.join(_READERS)}")
     check_write(command.write)
     return command._replace(keep_posts=0) if command.keep_posts else command
 
@@ -78,19 +92,15 @@ def read_command(message: sns_pb2.Command) -> Command | None:
 
 def write_from_wire(message: sns_pb2.Command) -> Write | None:
     """Convert a write without validation. Return None for a kind of write that this version does not know."""
-    match message.WhichOneof("write"):
-        case "post":
-            post = message.post
-            return Post(post.author, tuple(post.texts[:]))  # an iterator over the field is slower
-        case "login":
-            return Login(message.login.user)
-        case "follow":
-            return Follow(message.follow.user, message.follow.target)
-        case "unfollow":
-            return Unfollow(message.unfollow.user, message.unfollow.target)
-        case "register":
-            return Register(message.register.user, message.register.token_sha256)
-        case "deletion":
-            return Deletion(message.deletion.author, message.deletion.position)
-        case _:
-            return None
+    field = message.WhichOneof("write") or ""
+    return read(getattr(message, field)) if (read := _READERS.get(field)) else None
+
+
+def serialised_with_posts(message: sns_pb2.Posts | sns_pb2.PostPage, posts: Iterable[PostRow]) -> bytes:
+    """Add the posts to the message, and return it serialised."""
+    add, names = message.posts.add, StoredPost._fields
+    for post in posts:
+        added = add()
+        for name, value in zip(names, post):  # noqa: B905  # with a keyword, zip would cost a tenth of each page
+            setattr(added, name, value)
+    return message.SerializeToString()

@@ -2,8 +2,8 @@
 
 from tinysns.course.interfaces import interfaces
 from tinysns.course.texts import SPRING2019
+from tinysns.domain.posts import StoredPost
 from tinysns.service.timelines.batches import Batch
-from tinysns.storage.lookups import StoredPost
 
 BY_NAME = {interface.service: interface for interface in interfaces(SPRING2019)}
 SNS_SERVICE, MESSENGER_SERVER = BY_NAME["csce438.SNSService"], BY_NAME["hw2.MessengerServer"]

@@ -29,7 +29,7 @@ async def pending() -> Waiting:
 
 
 def effect(session: int, number: int, answer: Answer) -> Effect:
-    return Effect(1, Command(session, number, Login("ann")), answer, fresh=True, time_unix_ns=0)
+    return Effect(1, Command(session, number, Login("ann")), answer, fresh=True)
 
 
 async def test_all_callers_of_the_same_command_get_the_answer(pending: Waiting) -> None:

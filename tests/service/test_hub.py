@@ -387,9 +387,7 @@ def test_a_large_follow_set_is_never_iterated_on_the_event_loop(monkeypatch: pyt
     everyone.learn(following, 1, audience.Follows(Many(f"u{n}" for n in range(2_001))))
     assert everyone.of("u7") == [following]
     for kind in (Unfollow, Follow):
-        everyone.apply_follow(
-            following, Effect(2, Command(1, 1, kind("follower", "u7")), Answer(Outcome.DONE), True, 0)
-        )
+        everyone.apply_follow(following, Effect(2, Command(1, 1, kind("follower", "u7")), Answer(Outcome.DONE), True))
         assert everyone.of("u7") == ([following] if kind is Follow else None)
     everyone.forget(following)
     assert everyone.of("u7") is None
@@ -401,7 +399,7 @@ def test_a_user_whose_follow_set_grows_large_leaves_the_index(monkeypatch: pytes
     everyone.learn(following, 1, audience.Follows({"u1", "u2"}))
     for n in range(3, 6):
         everyone.apply_follow(
-            following, Effect(n, Command(1, n, Follow("follower", f"u{n}")), Answer(Outcome.DONE), True, 0)
+            following, Effect(n, Command(1, n, Follow("follower", f"u{n}")), Answer(Outcome.DONE), True)
         )
         assert [everyone.of(f"u{i}") for i in range(1, 7)] == [[following]] * n + [None] * (6 - n)
     everyone.forget(following)

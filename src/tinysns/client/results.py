@@ -1,6 +1,8 @@
 """Convert replies of the service to the client's types."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
+from itertools import starmap
+from operator import attrgetter
 
 from tinysns.domain.writes import Answer, Outcome
 from tinysns.wire.v1 import sns_pb2
@@ -57,6 +59,9 @@ class UserPage:
     total: int | None = None
 
 
+_post_values = attrgetter(*(field.name for field in fields(TimelinePost)))  # sns.proto has the same names
+
+
 def decode_answer(answer: sns_pb2.Answer) -> Answer | None:
     """Return None for an outcome that this version does not know."""
     try:
@@ -67,16 +72,14 @@ def decode_answer(answer: sns_pb2.Answer) -> Answer | None:
 
 def decode_batch(message: sns_pb2.Posts, after_position: int) -> list[TimelinePost]:
     """Return the deletions, and then the posts after this position. A cursor must not pass an unread deletion."""
-    posts = [
-        TimelinePost(p.position, p.author, p.text, p.time_unix_ns) for p in message.posts if p.position > after_position
-    ]
+    posts = [TimelinePost(*_post_values(p)) for p in message.posts if p.position > after_position]
     if message.deleted:
         return [*(DeletedPost(p.position, p.author, "", 0) for p in message.deleted), *posts]
     return posts
 
 
 def decode_post_page(reply: sns_pb2.PostPage, request: sns_pb2.PostsRequest) -> PostPage:
-    posts = tuple(TimelinePost(p.position, p.author, p.text, p.time_unix_ns) for p in reply.posts)
+    posts = tuple(starmap(TimelinePost, map(_post_values, reply.posts)))
     return PostPage(posts, posts[-1].position if posts else request.cursor, reply.more)
 
 

@@ -2,22 +2,13 @@
 
 from hashlib import sha256
 
-from tinysns.domain.writes import PROBE, Deletion, Follow, Login, Post, Register, Unfollow
+from tinysns.domain.writes import KINDS, PROBE, Post
 from tinysns.storage.entries import LevelRise, decode_entry
 from tinysns.storage.retention import Expiry
 from tinysns.wire.v1.master_pb2 import EntrySummary
 
 PROBE_KIND = "probe"
-_KINDS = {
-    Login: "login",
-    Follow: "follow",
-    Unfollow: "unfollow",
-    Post: "post",
-    Register: "register",
-    Deletion: "delete",
-    Expiry: "expiry",
-    LevelRise: "level",
-}
+_WORDS = {Expiry: "expiry", LevelRise: "level"} | {kind: row.word for kind, row in KINDS.items()}
 
 
 def short_hash(text: str) -> int:
@@ -35,12 +26,12 @@ def summarize(index: int, term: int, is_committed: bool, data: bytes | None) -> 
     summary.more_writes = max(0, len(commands) + len(decoded.items) - 1)
     if commands:
         first = commands[0]
-        summary.kind = _KINDS[type(first.write)]
+        summary.kind = _WORDS[type(first.write)]
         summary.write_hash = short_hash(f"{first.session}/{first.number}")
         if isinstance(first.write, Post) and first.write.texts:
             summary.text_hash = short_hash(first.write.texts[0])
     elif decoded.items:
-        summary.kind = _KINDS[type(decoded.items[0])]
+        summary.kind = _WORDS[type(decoded.items[0])]
     else:
         summary.kind = PROBE_KIND if decoded.commands else "unknown"
     return summary

@@ -17,6 +17,7 @@ import grpc
 from google.protobuf.message import Message
 
 from tinysns import wire
+from tinysns.domain.writes import KINDS
 from tinysns.rpc.call_ends import Handler, function_of, replaced
 from tinysns.rpc.failures import AnyContext, CallFailed, abort
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, holder
@@ -34,8 +35,8 @@ MAX_REQUEST_BYTES = 1024
 _TABLE = (
     (ANYBODY, "grpc.health.v1.Health", "Check Watch"),
     (ANYBODY, "grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo"),
-    (ANYBODY, "tinysns.v1.Sns", "Login Register Follow Unfollow CreatePost DeletePost Write Writes"),
-    (ANYBODY, "tinysns.v1.Sns", "Timeline Timelines GetPosts GetUsers List"),
+    (ANYBODY, "tinysns.v1.Sns", " ".join(row.method for row in KINDS.values())),  # the ledger checks their tokens
+    (ANYBODY, "tinysns.v1.Sns", "Write Writes Timeline Timelines GetPosts GetUsers List"),
     (ROUTER, "tinysns.v1.Sns", "HasTimeline"),
     (ANYBODY, "tinysns.v1.Router", "GetAvailable GetRoute Watch GetMasters"),
     (MASTER, "tinysns.v1.Router", "AddMaster DualPing"),

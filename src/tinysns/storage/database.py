@@ -11,6 +11,7 @@ from pathlib import Path
 
 from msgspec import structs
 
+from tinysns.domain.posts import StoredPost
 from tinysns.storage.disk import other_lockers, sync_folder
 from tinysns.storage.failed_writes import repair_failed_writes
 from tinysns.storage.ledger import Changes, Ledger
@@ -18,6 +19,7 @@ from tinysns.storage.recovery import checked_log, has_log, log_of, note_copy_fin
 from tinysns.storage.retention import Retention, Sweeper
 from tinysns.storage.schema import (
     FOREVER,
+    POST_COLUMNS,
     StateLocked,
     add_post_keys,
     check_belongs,
@@ -56,11 +58,12 @@ _LAST_FOLLOW = "SELECT since, until FROM follows WHERE user = ? AND target = ? O
 
 MAX_KEPT_DELETIONS = 10_000  # a timeline that resumes does not learn of older ones
 
-_POSTS = "posts(author, position, time_unix_ns, text)"
+_POSTS = f"posts({POST_COLUMNS})"
+_POST_VALUES = f"({', '.join('?' * len(StoredPost._fields))})"
 _POSTS_PER_STATEMENT = 128
 # Without OR FAIL, SQLite copies each page that the statement changes to a temporary file, to be able to undo it.
 # A failed commit ends the process anyway.
-_INSERT_MANY = f"INSERT OR FAIL INTO {_POSTS} VALUES " + ", ".join(["(?, ?, ?, ?)"] * _POSTS_PER_STATEMENT)
+_INSERT_MANY = f"INSERT OR FAIL INTO {_POSTS} VALUES " + ", ".join([_POST_VALUES] * _POSTS_PER_STATEMENT)
 
 
 class Database:
@@ -253,13 +256,13 @@ def _delete_posts(database: sqlite3.Connection, deleted: Sequence[tuple[int, str
             database.execute("DELETE FROM deletions WHERE number <= ? - ?", (row.lastrowid, MAX_KEPT_DELETIONS))
 
 
-def _insert_posts(database: sqlite3.Connection, posts: Sequence[tuple[str, int, int, str]]) -> None:
+def _insert_posts(database: sqlite3.Connection, posts: Sequence[StoredPost]) -> None:
     """Insert posts, many with each statement, which costs a quarter less. json_each would damage texts with a NUL."""
     whole = len(posts) - len(posts) % _POSTS_PER_STATEMENT
     for first in range(0, whole, _POSTS_PER_STATEMENT):
         rows = posts[first : first + _POSTS_PER_STATEMENT]
         database.execute(_INSERT_MANY, tuple(chain.from_iterable(rows)))
-    database.executemany(f"INSERT INTO {_POSTS} VALUES (?, ?, ?, ?)", posts[whole:])
+    database.executemany(f"INSERT INTO {_POSTS} VALUES {_POST_VALUES}", posts[whole:])
 
 
 def _write_tokens(database: sqlite3.Connection, tokens: Mapping[str, bytes]) -> None:

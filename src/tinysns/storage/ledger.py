@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 
 from tinysns.domain import levels
 from tinysns.domain.positions import MAX_NUMBER, entry_of, position_at
+from tinysns.domain.posts import StoredPost
 from tinysns.domain.writes import (
     Answer,
     Command,
@@ -53,8 +54,8 @@ class Changes:
     """(until, user, target, since)"""
     tokens: dict[str, bytes] = field(default_factory=dict)
     """the SHA-256 of each name's new token; empty if the name was released"""
-    posts: list[tuple[str, int, int, str]] = field(default_factory=list)
-    """(author, position, time_unix_ns, text), by position"""
+    posts: list[StoredPost] = field(default_factory=list)
+    """by position"""
     deleted: list[tuple[int, str, int]] = field(default_factory=list)
     """(entry index, author, position) of posts"""
     deleted_positions: set[int] = field(default_factory=set)
@@ -64,8 +65,8 @@ class Changes:
     has_level_risen: bool = False
 
     def adds_post(self, author: str, position: int) -> bool:
-        at = bisect_left(self.posts, position, key=lambda post: post[1])
-        return at < len(self.posts) and self.posts[at][:2] == (author, position)
+        at = bisect_left(self.posts, position, key=lambda post: post.position)
+        return at < len(self.posts) and (self.posts[at].author, self.posts[at].position) == (author, position)
 
     def use(self, session: int) -> None:
         """Mark a session as used, even if an earlier entry dropped it."""
@@ -100,6 +101,7 @@ class Ledger:
         taken = 0
         for command in commands:
             proof = command.proof
+            earlier_posts = len(changes.posts)
             answer = self.sessions.recall(command.session, command.number, entry_index, command.since, proof)
             if answer is None and command.key_session:
                 answer = self._repeat_key(command, entry_index, changes)
@@ -125,7 +127,7 @@ class Ledger:
                     if command.key_session:
                         self.sessions.remember(command.key_session, 1, entry_index, answer, proof)
                         changes.use(command.key_session)
-            effects.append(Effect(entry_index, command, answer, fresh, time_unix_ns))
+            effects.append(Effect(entry_index, command, answer, fresh, changes.posts[earlier_posts:]))
         # Commands of earlier releases have no `since`. Those releases did not limit the number of sessions.
         if any(effect.command.since for effect in effects):
             changes.forget(self.sessions.drop_excess())
@@ -175,11 +177,10 @@ class Ledger:
 
     def _execute(self, write: Write, position: int, time_unix_ns: int, changes: Changes) -> Outcome:
         match write:
-            case Post(author, texts):
+            case Post(author):
                 if self.users[author] is None:
                     return Outcome.UNKNOWN_USER
-                for at, text in enumerate(texts, position):
-                    changes.posts.append((author, at, time_unix_ns, text))
+                changes.posts += write.stored(position, time_unix_ns)
                 return Outcome.DONE
             case Login(user):
                 if user in self.users:

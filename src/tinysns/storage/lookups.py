@@ -9,19 +9,11 @@ from sqlite3 import Connection
 from typing import NamedTuple
 
 from tinysns.domain.paging import MAX_PAGE_USERS
+from tinysns.domain.posts import StoredPost
 from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES
 from tinysns.storage import pages
-from tinysns.storage.schema import FOREVER
+from tinysns.storage.schema import FOREVER, POST_VALUES
 from tinysns.storage.views import ReadView, Source, Views
-
-
-class StoredPost(NamedTuple):
-    """A post. It is a tuple and not a dataclass, because each page needs thousands."""
-
-    position: int
-    author: str
-    time_unix_ns: int
-    text: str
 
 
 class StoredDeletion(NamedTuple):
@@ -238,7 +230,7 @@ def _digest(view: ReadView) -> str:
         view.database.execute("SELECT name, since FROM users ORDER BY name"),
         view.database.execute("SELECT user, target, since, until FROM follows ORDER BY user, target, since"),
         view.database.execute(
-            "SELECT author, position, time_unix_ns, text FROM posts WHERE position > ? ORDER BY author, position",
+            f"SELECT author, position, {', '.join(POST_VALUES)} FROM posts WHERE position > ? ORDER BY 1, 2",
             (view.gone_position(),),
         ),
         view.database.execute(

@@ -19,14 +19,13 @@ from enum import Enum
 from sqlite3 import Cursor, sqlite_version
 from typing import Self, TypedDict
 
-from tinysns.storage.schema import FOREVER, read_meta
+from tinysns.domain.posts import PostRow, StoredPost
+from tinysns.storage.schema import FOREVER, POST_COLUMNS, read_meta
 from tinysns.storage.views import ReadView
-
-PostRow = tuple[int, str, int, str]
-"""position, author, time_unix_ns and text"""
 
 # A page stays in memory until its client has taken it, so one with long posts ends early. It always fits a message.
 PAGE_CHARACTERS = 256 * 1024
+_TEXT = StoredPost._fields.index("text")
 
 # In all queries for posts, the page lies between the positions :low and :high, which are not part of it. A query with
 # {order} runs with ASC for a page forwards, and with DESC for a page backwards.
@@ -55,7 +54,7 @@ _PREVIOUS_POSITIONS = _POSITIONS.format(order="DESC")
 
 # Texts can be long, so they are read one by one: an outer ORDER BY would copy all of them into a sorter first. SQLite
 # runs the left side of a CROSS JOIN as the outer loop, but SQL defines no order here. `_in_order` checks it.
-_TIMELINE = "SELECT position, author, time_unix_ns, text FROM ({positions}) CROSS JOIN posts USING (author, position)"
+_TIMELINE = f"SELECT {POST_COLUMNS} FROM ({{positions}}) CROSS JOIN posts USING (author, position)"
 _NEXT_POSTS = _TIMELINE.format(positions=_NEXT_POSITIONS)
 _PREVIOUS_POSTS = _TIMELINE.format(positions=_PREVIOUS_POSITIONS)
 _NEXT_KEYS = f"SELECT count(*), group_concat(position || ',' || author || ';', '') FROM ({_NEXT_POSITIONS})"
@@ -88,16 +87,16 @@ FROM (
 )
 """
 
-_POSTS_OF_AUTHOR = """
-SELECT position, author, time_unix_ns, text FROM posts
+_POSTS_OF_AUTHOR = f"""
+SELECT {POST_COLUMNS} FROM posts
 WHERE author = :user AND position > :low AND position < :high
-ORDER BY position {order} LIMIT :limit
+ORDER BY position {{order}} LIMIT :limit
 """
 _KEYS_PER_STATEMENT = 32  # a fixed number, so that SQLite prepares only one statement
 _SOME_KEYS = re.compile(f"(?:[^;]*;){{1,{_KEYS_PER_STATEMENT}}}")
 # SQLite calls the columns of VALUES column1 and column2. The plus keeps it from reading a range of positions.
 _POSTS_OF_KEYS = f"""
-SELECT position, author, time_unix_ns, text FROM (VALUES {", ".join(["(?, ?)"] * _KEYS_PER_STATEMENT)}) CROSS JOIN posts
+SELECT {POST_COLUMNS} FROM (VALUES {", ".join(["(?, ?)"] * _KEYS_PER_STATEMENT)}) CROSS JOIN posts
 WHERE position = CAST(column1 AS INTEGER) AND author = column2 AND +position > ?
 """
 _COUNT_FOLLOWS = "SELECT count(*) FROM (SELECT 1 FROM follows INDEXED BY followed WHERE user = ? AND until > ? LIMIT ?)"
@@ -284,5 +283,5 @@ def _page(
             if len(page) == limit or characters > max_characters:
                 return page, True
             page.append(row)
-            characters += len(row[3])
+            characters += len(row[_TEXT])
     return page, False

@@ -15,8 +15,9 @@ from dataclasses import dataclass
 from tinysns.domain import levels
 from tinysns.domain.comparison import MIN_SLICE_ROWS, Cursor, Digest
 from tinysns.domain.positions import end_of
+from tinysns.domain.posts import StoredPost
 from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES
-from tinysns.storage.schema import FOREVER, lacks_post_keys
+from tinysns.storage.schema import FOREVER, POST_KEY, POST_VALUES, lacks_post_keys
 from tinysns.storage.views import ReadView
 
 # One statement joins the values of many rows, because a step for each row would wait for the GIL each time. If a joined
@@ -52,6 +53,11 @@ class Part:
     values: tuple[str, ...] = ()
     where: str = "1"
     index: str = ""
+    added: tuple[str, ...] = ()  # the values that it did not have at first
+
+    @property
+    def name(self) -> str:
+        return "+".join((self.index or self.table, *self.added))
 
     def query(self, *, is_resumed: bool) -> str:
         """Return the query for the number of rows and each joined column. Its parameters are the key and a limit."""
@@ -66,18 +72,18 @@ class Part:
 
 
 PARTS = {
-    part.index or part.table: part
+    part.name: part
     for part in (
         Part("meta", ("id",), ("applied_index", "gone_position", "user_count")),  # no read uses its other columns
         Part("users", ("name",), ("since",)),
         Part("accounts", ("name",), ("token_sha256",)),
         Part("follows", ("user", "target", "since"), ("until",)),
-        Part("posts", ("author", "position"), ("time_unix_ns", "text"), _KEPT_POST),
+        Part("posts", POST_KEY, POST_VALUES, _KEPT_POST, added=tuple(StoredPost._field_defaults)),
         Part("deletions", ("number",), ("entry", "author", "position")),
         Part("sessions", ("session",), ("last", "used_index", "answers", "owner"), _LIVE_SESSION),
         Part("follows", ("target", "user", "since"), where=f"until = {FOREVER}", index="followers"),
         Part("follows", ("user", "until", "target", "since"), index="followed"),
-        Part("posts", ("author", "position"), where=_KEPT_POST, index="post_keys"),
+        Part("posts", POST_KEY, where=_KEPT_POST, index="post_keys"),
         Part("deletions", ("entry", "number"), index="deleted_by_entry"),
         Part("deletions", ("author", "entry", "position", "number"), index="deleted_by_author"),
     )

@@ -6,8 +6,10 @@ columns that they insert or select, and with two tables, the table of each colum
 
 import sqlite3
 from pathlib import Path
+from typing import get_type_hints
 
 from tinysns.domain import levels
+from tinysns.domain.posts import StoredPost
 
 FOREVER = 1 << 62
 """`until` of an active follow: greater than every position"""
@@ -25,6 +27,19 @@ SCHEMA_VERSION = 3
 _FIRST_VERSION = 1  # the oldest version that `complete_schema` can upgrade
 APPLICATION_ID = 0x534E5321  # "SNS!"; identifies our files, also for `file sns.db`
 
+POST_COLUMNS = ", ".join(StoredPost._fields)
+"""Select or insert these, so that a row has the order of a StoredPost."""
+POST_KEY = ("author", "position")
+POST_VALUES = tuple(name for name in StoredPost._fields if name not in POST_KEY)
+
+
+def _post_column(name: str) -> str:
+    kind = {int: "INTEGER", str: "TEXT"}[get_type_hints(StoredPost)[name]]
+    defaults = StoredPost._field_defaults
+    return f"{name} {kind} NOT NULL" + (f" DEFAULT {defaults[name]!r}" if name in defaults else "")
+
+
+_POST_DEFINITIONS = ",\n  ".join(map(_post_column, (*POST_KEY, *POST_VALUES)))
 _FORGOTTEN_INDEX = "forgotten_index INTEGER NOT NULL DEFAULT 0"
 _RETENTION = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("gone_position", "mark_position", "marked_posts"))
 # Earlier releases ignore these columns, the limit and the level. So they need no new schema version.
@@ -97,10 +112,7 @@ CREATE INDEX followers ON follows(target, user) WHERE until = {FOREVER};
 
 -- time_unix_ns: the leader's clock, for display only; the order is that of the positions.
 CREATE TABLE posts(
-  author TEXT NOT NULL,
-  position INTEGER NOT NULL,
-  time_unix_ns INTEGER NOT NULL,
-  text TEXT NOT NULL,
+  {_POST_DEFINITIONS},
   PRIMARY KEY (author, position)
 ) WITHOUT ROWID;
 {_POST_KEYS};
@@ -228,7 +240,8 @@ def complete_schema(database: sqlite3.Connection) -> None:
     level = levels.REMOVALS if "limit_posts" in columns_of(database, "meta") else levels.OLDEST
     by_release = (f"level INTEGER NOT NULL DEFAULT {level}", f"limit_posts INTEGER NOT NULL DEFAULT {UNKNOWN_LIMIT}")
     of_meta = (("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION, *by_release, *_NOTES))
-    for table, column in (*of_meta, ("sessions", _OWNER)):
+    of_posts = (("posts", _post_column(name)) for name in StoredPost._field_defaults)
+    for table, column in (*of_meta, *of_posts, ("sessions", _OWNER)):
         if column.split()[0] not in columns_of(database, table):
             database.execute(f"ALTER TABLE {table} ADD COLUMN {column}")
     database.execute(_ACCOUNTS)

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TypeAlias
 
+from tinysns.codec import serialised_with_posts
 from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
 from tinysns.rpc.failures import unknown_user
 from tinysns.rpc.raw import parse
@@ -45,10 +46,7 @@ def _post_page(request: sns_pb2.PostsRequest, proof: bytes, view: ReadView) -> b
     check_cursor(request.cursor, view.applied_index)
     select = pages.by_author if request.author else pages.timeline
     rows, more = select(view, user, request.cursor, request.limit, forwards=request.forwards)
-    page = sns_pb2.PostPage(more=more)
-    for position, author, time_unix_ns, text in rows:
-        page.posts.add(position=position, author=author, text=text, time_unix_ns=time_unix_ns)
-    return page.SerializeToString()
+    return serialised_with_posts(sns_pb2.PostPage(more=more), rows)
 
 
 def _user_page(request: sns_pb2.UsersRequest, _: bytes, view: ReadView) -> bytes:

@@ -10,7 +10,9 @@ from functools import cached_property
 from itertools import filterfalse
 from typing import NamedTuple, TypeAlias
 
-from tinysns.storage.lookups import StoredDeletion, StoredPost
+from tinysns.codec import serialised_with_posts
+from tinysns.domain.posts import StoredPost
+from tinysns.storage.lookups import StoredDeletion
 from tinysns.wire.v1 import sns_pb2
 
 _OVERHEAD_BYTES = 96  # the weight of a post without its text
@@ -63,14 +65,7 @@ class Batch:
     @cached_property
     def native(self) -> bytes:
         """The posts as a serialised tinysns.v1.Posts. You can concatenate several of these into one message."""
-        return sns_pb2.Posts(
-            posts=[
-                sns_pb2.TimelinePost(
-                    position=post.position, author=post.author, text=post.text, time_unix_ns=post.time_unix_ns
-                )
-                for post in self.posts
-            ]
-        ).SerializeToString()
+        return serialised_with_posts(sns_pb2.Posts(), self.posts)
 
     def serialised(self, message_of: Callable[[StoredPost], bytes]) -> tuple[bytes, ...]:
         """Return a serialised message for each post. The batch caches them by `message_of`."""

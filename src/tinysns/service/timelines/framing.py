@@ -5,11 +5,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from tinysns.domain.positions import end_of
+from tinysns.domain.posts import StoredPost
 from tinysns.service.timelines.batches import Batch, Deleted, Item, split
 from tinysns.service.timelines.news import Delivery, joined, take_message, whole_index_before
 from tinysns.service.timelines.opening import TimelinePage
 from tinysns.service.timelines.progress import Progress
-from tinysns.storage.lookups import StoredPost
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 

@@ -26,7 +26,7 @@ from tinysns.service.timelines.budget import Budget, counted_bytes
 from tinysns.service.timelines.fan_out import FanOut, Group
 from tinysns.service.timelines.news import Delivery, whole_index_before
 from tinysns.service.timelines.subscription import Subscription
-from tinysns.storage.lookups import StoredDeletion, StoredPost
+from tinysns.storage.lookups import StoredDeletion
 
 
 @dataclass(slots=True, eq=False)
@@ -164,9 +164,9 @@ class Hub:
         for activity in self._activities:
             activity.users.add(user_of(effect.command.write))
         match effect.command.write:
-            case Post(author, texts):
+            case Post(author):
                 if audience := self._audience.of(author):
-                    for batch in split(_posts(effect, author, texts), message_size.MIN_BYTES):
+                    for batch in split(effect.posts, message_size.MIN_BYTES):
                         self._hand_out(batch, audience)
             case Follow(user) | Unfollow(user):
                 for activity in self._activities:
@@ -223,8 +223,3 @@ class Hub:
 
 def _ignore() -> None:
     """A closed subscription has no news."""
-
-
-def _posts(effect: Effect, author: str, texts: Sequence[str]) -> Iterator[StoredPost]:
-    position = effect.answer.position
-    return (StoredPost(position + i, author, effect.time_unix_ns, text) for i, text in enumerate(texts))

@@ -14,11 +14,12 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from tinysns.domain.positions import end_of, entry_of
+from tinysns.domain.posts import StoredPost
 from tinysns.service.timelines.audience import Follows
 from tinysns.service.timelines.batches import Deleted, size_of
 from tinysns.service.timelines.progress import Progress, wants_deletions
 from tinysns.storage import pages
-from tinysns.storage.lookups import Lookups, StoredDeletion, StoredPost
+from tinysns.storage.lookups import Lookups, StoredDeletion
 from tinysns.storage.views import ReadView
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
