@@ -18,6 +18,7 @@ from chaos.errors import CannotRun
 from chaos.hosts.inventory import Inventory
 from chaos.traffic.helpers import Helper
 from tinysns.client import Client
+from tinysns.client.low_level import history_batches, writes_of
 from tinysns.domain.writes import Answer, Outcome, Post
 
 BATCH = 64
@@ -104,10 +105,12 @@ class _BatchAuthor:
                 await session.login(user)
             await session.follow(follower, author)
             for n in range(batches):
-                await session.room(60)
+                await writes_of(session).room(60)
                 batch = tuple(texts[n * BATCH : (n + 1) * BATCH])
-                session.submit(Post(author, batch), 60).add_done_callback(partial(answered, time.monotonic()))
-            await session.drain()
+                writes_of(session).submit(Post(author, batch), 60).add_done_callback(
+                    partial(answered, time.monotonic())
+                )
+            await writes_of(session).drain()
             if outcomes != {Outcome.DONE.name}:
                 raise CannotRun(f"received the answers {', '.join(sorted(outcomes))}")
             for host in inventory.masters:
@@ -121,7 +124,7 @@ class _BatchAuthor:
 async def _compare(client: Client, follower: str, master: str, texts: Sequence[str]) -> str:
     """Return "", or what is wrong with the timeline of this master."""
     seen, last = 0, 0
-    async with aclosing(client.history_batches(follower, only=(master,))) as history:
+    async with aclosing(history_batches(client, follower, only=(master,))) as history:
         async for batch in history:
             for post in batch:
                 if post.position <= last:

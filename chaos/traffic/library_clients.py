@@ -16,6 +16,7 @@ from chaos.records.lines import Recorder
 from chaos.records.load import Pace
 from chaos.traffic.recorded_client import RecordedClient, cancel
 from tinysns.client import Client, Definite, Limits, Session, SnsError, Unreachable
+from tinysns.client.low_level import history_batches, timeline_batches, writes_of
 from tinysns.domain.writes import Answer, Follow, Outcome, Post, Unfollow
 from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
@@ -69,7 +70,7 @@ class LibraryUser(RecordedClient):
     async def has_room(self) -> bool:
         """Wait a moment until the session takes another write. Posts past their deadline still count as in flight."""
         try:
-            await self.session.room(_POLL_SECONDS)
+            await writes_of(self.session).room(_POLL_SECONDS)
         except Unreachable:
             return False
         return True
@@ -111,13 +112,13 @@ class PacedWriter(LibraryUser):
                 continue
             number += 1
             self.record("invoke", n=number, due=int(due * 1e9))
-            future = self.session.submit(Post(self.user, (text_of(self.run, self.user, number),)))
+            future = writes_of(self.session).submit(Post(self.user, (text_of(self.run, self.user, number),)))
             future.add_done_callback(partial(self._on_answer, number))
             due += self.pace.every_ms / 1000
             if not self.pace.steady:
                 due = max(due, loop.time())
             await self.pause(due - loop.time())
-        await self.session.drain()
+        await writes_of(self.session).drain()
 
     def _on_answer(self, number: int, future: asyncio.Future[Answer]) -> None:
         if self.record_answer(number, future):
@@ -167,7 +168,7 @@ class LiveFollower(LibraryUser):
         await cancel(self._reading)
 
     async def _read(self) -> None:
-        batches = self.client.timeline_batches(self.user, 0, only=(self.master,) if self.master else ())
+        batches = timeline_batches(self.client, self.user, 0, only=(self.master,) if self.master else ())
         async with contextlib.aclosing(batches):
             async for batch in batches:
                 for post in batch:
@@ -198,7 +199,7 @@ class Mixer(LibraryUser):
             number, follows = next(self._numbers), chance.random() < 0.5
             self.record("invoke", n=number, call="follow" if follows else "unfollow", author=author)
             try:
-                answer = await session.submit((Follow if follows else Unfollow)(self.user, author))
+                answer = await writes_of(session).submit((Follow if follows else Unfollow)(self.user, author))
             except SnsError as e:
                 self.record_error(number, e)
             else:
@@ -267,7 +268,7 @@ async def reread(history: Path, routers: Sequence[str], user: str, master: str, 
         recorder.write("retention", n=await _retention_posts(master) if master else 0)
         try:
             async with Client(routers, limits=_REREAD_LIMITS) as client:
-                async for batch in client.history_batches(user, only=(master,) if master else ()):
+                async for batch in history_batches(client, user, only=(master,) if master else ()):
                     for post in batch:
                         recorder.write("got", p=post.position, a=post.author, x=post.text)
         except SnsError as e:

@@ -7,6 +7,7 @@ import itertools
 from chaos.records.history import text_of
 from chaos.traffic.library_clients import LibraryUser
 from tinysns.client import SnsError
+from tinysns.client.low_level import writes_of
 from tinysns.domain.writes import Post
 
 QUICK_SECONDS = 0.001  # between an answer and the next post, around a fault
@@ -34,7 +35,7 @@ class Probe(LibraryUser):
             if self.stopped.done():
                 return
         self.record("invoke", n=number)
-        answer = self.session.submit(Post(self.user, (text_of(self.run, self.user, number),)))
+        answer = writes_of(self.session).submit(Post(self.user, (text_of(self.run, self.user, number),)))
         with contextlib.suppress(SnsError):  # `record_answer` reads it from the future
             await answer
         self.record_answer(number, answer)

@@ -23,7 +23,7 @@ async def test_the_last_posted_line_is_known_even_with_a_full_window(
 
         async def lines() -> AsyncIterator[list[Line]]:
             yield [Line(n, "good") for n in (1, 2, 3)]
-            (posts,) = set(client._sessions) - {session}
+            (posts,) = set(client._queues) - {session._writes}
             await posts.drain()  # they are answered
             cluster.hang_masters()
             for number in range(4, 4 + SESSION_WINDOW):
@@ -50,7 +50,7 @@ async def test_the_last_posted_line_is_known_if_a_full_window_is_refused() -> No
 
         async def lines() -> AsyncIterator[list[Line]]:
             yield [Line(n, "good") for n in (1, 2, 4)]
-            (posts,) = set(client._sessions) - {session}
+            (posts,) = set(client._queues) - {session._writes}
             await posts.drain()
             for number in range(6, 6 + 2 * SESSION_WINDOW):
                 yield [Line(number, "refused")]

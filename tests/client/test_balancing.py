@@ -16,6 +16,7 @@ from tinysns.client import Client, Definite, Limits, Unreachable
 from tinysns.client._links import timing
 from tinysns.client._links.hedges import HEDGES_PER_READ, MAX_SAVED_HEDGES
 from tinysns.client._links.homes import LINKS
+from tinysns.client.low_level import history_batches
 from tinysns.domain.writes import Follow, Login, Post
 from tinysns.master.reporting import DUAL_PING_SECONDS
 from tinysns.master.utilization import Meter, Totals
@@ -204,7 +205,7 @@ async def test_a_history_leaves_a_master_that_becomes_busy_between_two_batches(
     texts = [f"{n} ".ljust(1000, "x") for n in range(2000)]
     cluster.write(*(Post("ada", (text,)) for text in texts))
     set_speeds(cluster, 0)
-    batches = client.history_batches("bob", newest=1990)
+    batches = history_batches(client, "bob", newest=1990)
     found = await anext(batches)
     set_speeds(cluster, 1)
     with takes(Limits().try_seconds, HEDGED_SECONDS):

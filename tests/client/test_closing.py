@@ -12,8 +12,9 @@ import pytest
 from tests.client.conftest import PATIENT, SOON_SECONDS
 from tests.client.double import NOWHERE, Cluster
 from tests.waiting import until
-from tinysns.client import BlockingClient, Client, Definite, Limits, Login, SnsError, Unreachable
-from tinysns.domain.writes import Follow
+from tinysns.client import BlockingClient, Client, Definite, Limits, SnsError, Unreachable
+from tinysns.client.low_level import timeline_batches
+from tinysns.domain.writes import Follow, Login
 
 pytestmark = pytest.mark.real_grpc
 
@@ -53,7 +54,7 @@ async def all_kinds_of_calls(cluster: Cluster, client: Client) -> object:
     await session.post("ada", "hello")
     assert await timeline.get(SOON_SECONDS)
     await client.timeline("bob").open()  # abandoned
-    batches = client.timeline_batches("bob")
+    batches = timeline_batches(client, "bob")
     return session, timeline, batches, await anext(batches), await client.history("bob"), await client.list("bob")
 
 

@@ -19,8 +19,6 @@ from tinysns.client import (
     BlockingUser,
     Client,
     Definite,
-    Follow,
-    Login,
     NotConfigured,
     Outcome,
     Refusal,
@@ -29,6 +27,7 @@ from tinysns.client import (
     User,
 )
 from tinysns.domain.pace import crowd_seconds
+from tinysns.domain.writes import Follow, Login
 
 
 @pytest.fixture

@@ -11,6 +11,7 @@ from tests.waiting import until
 from tinysns.client import Client, Limits, Session
 from tinysns.client._links import timing
 from tinysns.client._links.retry import Backoff, turn_in_crowd
+from tinysns.client.low_level import timeline_batches
 from tinysns.domain import pace
 from tinysns.domain.writes import Follow, Login, Post
 
@@ -89,7 +90,7 @@ async def test_a_call_that_both_links_refuse_finds_a_third_master(cluster: Clust
     for master in cluster.masters[:2]:
         master.refusing = "no contact with a leader"
     await session.post("ada", ["1"])
-    assert session.master == cluster.masters[2].address
+    assert session._writes.master == cluster.masters[2].address
 
 
 async def test_a_crowd_without_any_link_does_not_wait_for_its_turn(cluster: Cluster) -> None:
@@ -132,7 +133,7 @@ async def test_all_timelines_of_a_client_share_one_stream_and_its_heartbeats(clu
     cluster.write(Login("ada"))
     async with AsyncExitStack() as stack:
         for _ in range(20):
-            batches = await stack.enter_async_context(aclosing(client.timeline_batches("ada", heartbeat_ms=1)))
+            batches = await stack.enter_async_context(aclosing(timeline_batches(client, "ada", heartbeat_ms=1)))
             assert await anext(batches) == []
         assert [len(master.services.timelines.beating) for master in cluster.masters] == [1, 0, 0]
     await until(lambda: not cluster.leader.services.timelines.beating)
@@ -140,7 +141,7 @@ async def test_all_timelines_of_a_client_share_one_stream_and_its_heartbeats(clu
 
 async def test_an_idle_timeline_yields_empty_batches(cluster: Cluster, client: Client) -> None:
     cluster.write(Login("ada"))
-    async with aclosing(client.timeline_batches("ada", heartbeat_ms=20)) as batches:
+    async with aclosing(timeline_batches(client, "ada", heartbeat_ms=20)) as batches:
         assert [await anext(batches) for _ in range(5)] == [[]] * 5
 
 
@@ -158,7 +159,7 @@ async def test_a_client_that_was_stopped_does_not_blame_its_master(cluster: Clus
     cluster.write(Login("ada"))
     async with (
         Client(cluster.router_addresses) as client,
-        aclosing(client.timeline_batches("ada", heartbeat_ms=20)) as batches,
+        aclosing(timeline_batches(client, "ada", heartbeat_ms=20)) as batches,
     ):
         await anext(batches)
         (link,) = (link for link in client._pool.connected() if link.timelines)

@@ -43,7 +43,7 @@ async def fail_after_sending(cluster: Cluster, client: Client, sessions: list[Se
     """Start an outage, and let a post of each session fail in it."""
     refuse(cluster)
     with takes(Limits().deadline_seconds):
-        answers = [session.submit(Post("ada", ("failed",))) for session in sessions]
+        answers = [session._writes.submit(Post("ada", ("failed",))) for session in sessions]
         errors = await asyncio.gather(*answers, return_exceptions=True)
     assert {type(error) for error in errors} == {Indefinite}
     await all_links_fail(client)
@@ -71,7 +71,7 @@ async def test_failed_writes_cause_no_work_until_a_master_serves(cluster: Cluste
     await some_health_checks(cluster)
     assert [master.streams for master in cluster.masters] == streams
     assert sum(task.get_name() == "wait for a link" for task in asyncio.all_tasks()) <= 1
-    await until(lambda: gc.collect() >= 0 and not len(client._sessions))
+    await until(lambda: gc.collect() >= 0 and not len(client._queues))
     refuse(cluster, "")
     await until(lambda: len(cluster.posted) == MANY)
     await until(lambda: not count_senders(client))
@@ -94,7 +94,7 @@ async def test_a_closed_session_sends_nothing_again_and_passes_its_turn_on(clust
     sessions = [client.session() for _ in range(3)]
     await fail_after_sending(cluster, client, sessions)
     for session in sessions[:2]:
-        await session.close()
+        await session._writes.close()
     refuse(cluster, "")
     await until(lambda: cluster.posted)
     await sessions[2].post("ada", "next")
@@ -103,7 +103,7 @@ async def test_a_closed_session_sends_nothing_again_and_passes_its_turn_on(clust
 
 async def test_a_closed_client_keeps_no_failed_write(cluster: Cluster, client: Client) -> None:
     await fail_after_sending(cluster, client, [client.session() for _ in range(3)])
-    await until(lambda: gc.collect() >= 0 and not len(client._sessions))
+    await until(lambda: gc.collect() >= 0 and not len(client._queues))
     await client.close()
     await until(lambda: not count_senders(client))
 
@@ -242,7 +242,7 @@ async def test_a_master_that_is_full_of_timelines_keeps_its_other_work(
         cluster.leader.be_full()
         await client.history("ada")
         await session.login("ada")
-        assert (session.master, cluster.leader.shared_timelines) == (cluster.leader.address, 1)
+        assert (session._writes.master, cluster.leader.shared_timelines) == (cluster.leader.address, 1)
 
 
 async def test_calls_that_have_waited_go_on_in_the_same_turn_of_the_loop(

@@ -2,12 +2,13 @@
 
 from collections.abc import AsyncIterator
 from contextlib import aclosing
+from functools import partial
 from unittest.mock import AsyncMock
 
 import pytest
 
 from tests.client.double import Cluster
-from tinysns.client import Client, Definite, Reason
+from tinysns.client import Client, Definite, Reason, low_level
 from tinysns.domain.writes import Follow, Login, Post
 from tinysns.wire.v1.sns_pb2 import PostPage, UserPage
 
@@ -18,7 +19,8 @@ USER_PAGES = ["users_page", "followers_page", "following_page"]
 
 async def first_result(client: Client, call: str, *arguments: object, **options: object) -> object:
     user = () if call == "users_page" else ("bob",)
-    result = getattr(client, call)(*user, *arguments, **options)
+    method = partial(getattr(low_level, call), client) if call.endswith("_batches") else getattr(client, call)
+    result = method(*user, *arguments, **options)
     if isinstance(result, AsyncIterator):
         async with aclosing(result):
             return await anext(result)

@@ -105,7 +105,7 @@ async def test_a_client_connects_to_readers_for_reads_and_to_voters_for_writes(
         await session.login("ada")
         await cluster.leader.kill()
         await session.login("ada")
-        assert session.master == cluster.masters[1].address
+        assert session._writes.master == cluster.masters[1].address
 
 
 async def test_timelines_move_to_new_readers_and_to_the_voters_when_none_is_left(cluster: Cluster) -> None:
@@ -163,7 +163,7 @@ async def test_a_crowd_spreads_over_the_voters_and_writes_to_the_leader(cluster:
             await session.login("ada")
             await until(lambda client=bob.client: cluster.leader.address in client.connected)
             await session.login("ada")
-            assert session.master == cluster.leader.address
+            assert session._writes.master == cluster.leader.address
 
 
 async def test_many_timelines_of_one_client_use_all_voters_and_return_to_one_that_is_back(cluster: Cluster) -> None:

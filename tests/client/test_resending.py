@@ -56,8 +56,8 @@ async def test_post_all_fails_indefinitely_if_posts_after_a_refused_one_took_eff
 
 
 async def abandon_posts(sessions: list[Session]) -> None:
-    answers = [session.submit(Post("ada", ("abandoned",))) for session in sessions]
-    await until(lambda: all(session._outbox.on_the_way for session in sessions))
+    answers = [session._writes.submit(Post("ada", ("abandoned",))) for session in sessions]
+    await until(lambda: all(session._writes._outbox.on_the_way for session in sessions))
     for answer in answers:
         answer.cancel()
 
@@ -78,14 +78,14 @@ async def test_abandoned_writes_are_not_sent_again_and_again_to_slow_masters(
     sessions = [client.session() for _ in range(10)]
     await abandon_posts(sessions)
     await asyncio.sleep(10 * timing.KEPT_WRITES_SECONDS)
-    tries = sorted(item.tries for one in sessions for item in one._outbox._on_the_way.values())
+    tries = sorted(item.tries for one in sessions for item in one._writes._outbox._on_the_way.values())
     assert tries[:-1] == [1] * 9
     ended_streams = 10 * timing.KEPT_WRITES_SECONDS / ServingSettings().hold_seconds  # by their masters
     assert tries[-1] <= len(cluster.masters) + ended_streams
 
     if end == "a caller comes":
-        (stream,) = (one._sender._stream for one in sessions if one._sender.can_wait)
-        sessions[0].submit(Login("ada"))
+        (stream,) = (one._writes._sender._stream for one in sessions if one._sender.can_wait)
+        sessions[0]._writes.submit(Login("ada"))
         with takes(0, Limits().try_seconds):
             await until(lambda: stream.over)
     for master in cluster.masters:
@@ -102,7 +102,7 @@ async def test_one_session_tries_for_all_while_the_masters_are_overloaded(
     cluster.faults = {"be full": 1.0}
     cluster.leader.takes_writes.set()
     await until(lambda: sum(master.streams for master in cluster.masters) >= 4)
-    assert sum(item.tries > 1 for one in sessions for item in one._outbox._on_the_way.values()) == 1
+    assert sum(item.tries > 1 for one in sessions for item in one._writes._outbox._on_the_way.values()) == 1
     cluster.faults = {}
     await until(lambda: cluster.posted == ["abandoned"] * 10)
 
@@ -110,7 +110,7 @@ async def test_one_session_tries_for_all_while_the_masters_are_overloaded(
 async def test_an_abandoned_sign_up_is_completed(cluster: Cluster, session: Session) -> None:
     cluster.leader.takes_writes.clear()
     signing_up = asyncio.create_task(session.register("bob", "token", new=True))
-    await until(lambda: session._outbox.on_the_way)
+    await until(lambda: session._writes._outbox.on_the_way)
     await cancel(signing_up)
     cluster.leader.takes_writes.set()
     await until(lambda: cluster.model.users.get("bob"))
@@ -124,7 +124,7 @@ async def test_the_end_of_the_event_loop_sends_no_abandoned_write_again(cluster:
         await abandon_posts([session])
         await until(lambda: cluster.leader.streams)
         await cancel(*client._tasks._running)  # as `asyncio.run` does, if the program has not closed its client
-        assert [item.tries for item in session._outbox._on_the_way.values()] == [1]
+        assert [item.tries for item in session._writes._outbox._on_the_way.values()] == [1]
         assert "wait for a link" not in [task.get_name() for task in asyncio.all_tasks()]
 
 
@@ -134,9 +134,9 @@ async def test_the_end_of_the_event_loop_starts_no_wait_for_a_link(cluster: Clus
     async with Client(cluster.router_addresses) as client:
         session = client.session()
         posting = asyncio.create_task(session.post("ada", "abandoned"))
-        await until(lambda: session._outbox.on_the_way)
+        await until(lambda: session._writes._outbox.on_the_way)
         await cluster.kill_masters()
-        await until(lambda: session._sender.task)
+        await until(lambda: session._writes._sender.task)
         posting.cancel()
         for _ in range(turns_earlier):  # the program cancels the caller as its last step
             await asyncio.sleep(0)

@@ -10,6 +10,7 @@ from tests.client.virtual_time import takes
 from tests.waiting import until
 from tinysns.client import Client, Limits, Unreachable
 from tinysns.client._links import timing
+from tinysns.client.low_level import timeline_batches
 from tinysns.domain import pace
 from tinysns.domain.addresses import BadAddress
 from tinysns.domain.pace import ROUTER_HEARTBEAT_SECONDS
@@ -144,20 +145,20 @@ async def test_under_balanced_all_calls_stay_with_the_primary_while_it_serves(cl
         await cluster.met_by(client)
         session = client.session()
         await session.login("ada")
-        assert session.master == primary.address
-        async with aclosing(client.timeline_batches("ada", heartbeat_ms=200)) as batches:
+        assert session._writes.master == primary.address
+        async with aclosing(timeline_batches(client, "ada", heartbeat_ms=200)) as batches:
             await anext(batches)
             cluster.primary = other  # the router would send a new client there
             cluster.tell_routers()
             await _route_has(client, 1, other.address)
             await session.login("ada")
             await anext(batches)
-        assert session.master == primary.address
+        assert session._writes.master == primary.address
         assert primary.timelines == 1
         await until(lambda: cluster.routers[0].stays == [primary.address])
         await primary.kill()
         await session.login("ada")
-        assert session.master in (leader.address, other.address)
+        assert session._writes.master in (leader.address, other.address)
 
 
 @pytest.mark.real_grpc

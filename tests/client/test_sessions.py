@@ -67,20 +67,20 @@ async def test_the_window_bounds_what_is_in_flight(cluster: Cluster, client: Cli
     session = client.session(window=2)
     await session.login("ada")
     cluster.hang_masters()
-    answers = [session.submit(Post("ada", ("x",))) for _ in range(2)]
+    answers = [session._writes.submit(Post("ada", ("x",))) for _ in range(2)]
     with pytest.raises(RuntimeError, match="no room"):
-        session.submit(Post("ada", ("y",)))
+        session._writes.submit(Post("ada", ("y",)))
     with pytest.raises(Unreachable), takes(3):
-        await session.room(deadline_seconds=3)
+        await session._writes.room(deadline_seconds=3)
     cluster.resume_masters()
     assert [(await a).outcome for a in answers] == [Outcome.DONE] * 2
-    await session.room()
+    await session._writes.room()
 
 
 async def test_a_call_that_has_waited_for_room_has_only_the_rest_of_its_time(cluster: Cluster, client: Client) -> None:
     session = client.session(window=1)
     cluster.hang_masters()
-    session.submit(Login("ada"))
+    session._writes.submit(Login("ada"))
     waiting = asyncio.create_task(session.login("bob"))
     await asyncio.sleep(4)
     cluster.fault = lambda: "refuse" if "ada" in cluster.model.users else ""
@@ -92,18 +92,18 @@ async def test_a_call_that_has_waited_for_room_has_only_the_rest_of_its_time(clu
 async def test_a_call_that_gets_room_just_at_its_deadline_gets_no_more_time(cluster: Cluster, client: Client) -> None:
     """The clock of uvloop counts whole milliseconds, so exactly no time can be left."""
     session = client.session(window=1)
-    session.submit(Login("ada"))
+    session._writes.submit(Login("ada"))
     clock = mock.patch.object(asyncio.get_running_loop(), "time", side_effect=[0.0, 10.0])
-    with pytest.raises(Unreachable, match="earlier writes"), clock, mock.patch.object(session, "room"):
+    with pytest.raises(Unreachable, match="earlier writes"), clock, mock.patch.object(session._writes, "room"):
         await session.login("bob")
 
 
 async def test_killed_leader_costs_no_write_and_no_timeout(cluster: Cluster, session: Session) -> None:
-    assert session.master == cluster.leader.address
+    assert session._writes.master == cluster.leader.address
     await cluster.leader.kill()
     with takes(0):
         await session.post("ada", ["after"])
-    assert session.master == cluster.masters[1].address
+    assert session._writes.master == cluster.masters[1].address
 
 
 async def test_hung_leader_is_left_after_one_try(cluster: Cluster, session: Session) -> None:
@@ -112,7 +112,7 @@ async def test_hung_leader_is_left_after_one_try(cluster: Cluster, session: Sess
         await session.post("ada", ["after"])
     assert cluster.posted == ["after"]
     assert [master.streams for master in cluster.masters] == [1, 1, 0], "nobody is asked twice"
-    assert session.master == cluster.masters[1].address
+    assert session._writes.master == cluster.masters[1].address
 
 
 async def test_a_session_follows_the_leader_and_keeps_its_order(
@@ -120,14 +120,14 @@ async def test_a_session_follows_the_leader_and_keeps_its_order(
 ) -> None:
     answers = []
     for n in range(300):
-        await session.room()
-        answers.append(session.submit(Post("ada", (str(n),))))
+        await session._writes.room()
+        answers.append(session._writes.submit(Post("ada", (str(n),))))
         if n == 150:
             cluster.elect()
     await asyncio.gather(*answers)
     await until(lambda: client.route.leader == cluster.leader.address)
     await session.login("ada")  # the news may have come behind the last post
-    assert session.master == cluster.leader.address
+    assert session._writes.master == cluster.leader.address
     assert cluster.posted == [str(n) for n in range(300)]
 
 
@@ -154,7 +154,10 @@ async def test_write_that_was_never_sent_is_definite(cluster: Cluster, client: C
 async def test_an_overloaded_service_is_retried_only_after_its_delay(cluster: Cluster, session: Session) -> None:
     """Else those who are refused would be most of the load."""
     cluster.faults = {"be full": 1.0}
-    before, answer = sum(master.streams for master in cluster.masters), session.submit(Post("ada", ("patience",)))
+    before, answer = (
+        sum(master.streams for master in cluster.masters),
+        session._writes.submit(Post("ada", ("patience",))),
+    )
     with takes(5 * OVERLOADED_RETRY_SECONDS):
         await until(lambda: sum(master.streams for master in cluster.masters) >= before + 5)
     cluster.faults = {}
@@ -165,7 +168,7 @@ async def test_a_new_route_does_not_end_the_pause_that_an_overloaded_master_has_
     cluster: Cluster, client: Client, session: Session
 ) -> None:
     cluster.faults = {"be full": 1.0}
-    answer = session.submit(Post("ada", ("too early",)))
+    answer = session._writes.submit(Post("ada", ("too early",)))
     await until(lambda: any(link.pauses.asked for link in client._pool.connected()))
     cluster.faults = {}
     cluster.elect()
@@ -181,10 +184,10 @@ async def test_an_expired_session_is_replaced_if_no_write_can_be_duplicated(clus
 
 async def test_an_expired_session_is_indefinite_for_a_retried_write(cluster: Cluster, session: Session) -> None:
     cluster.hang_masters()
-    answer = session.submit(Post("ada", ("tried twice",)))
-    await until(lambda: session.master)
-    first = session.master
-    await until(lambda: session.master not in ("", first))
+    answer = session._writes.submit(Post("ada", ("tried twice",)))
+    await until(lambda: session._writes.master)
+    first = session._writes.master
+    await until(lambda: session._writes.master not in ("", first))
     cluster.log.forget_sessions(long_ago=True)
     cluster.resume_masters()
     with pytest.raises(Indefinite, match="has expired"):
@@ -195,7 +198,7 @@ async def test_an_expired_session_is_indefinite_for_a_retried_write(cluster: Clu
 
 async def test_invalid_on_the_wire_fails_that_write_only(cluster: Cluster, session: Session) -> None:
     cluster.invalid_text = "bad"
-    answers = [session.submit(Post("ada", (text,))) for text in ("a", "bad", "b", "c")]
+    answers = [session._writes.submit(Post("ada", (text,))) for text in ("a", "bad", "b", "c")]
     results = await asyncio.gather(*answers, return_exceptions=True)
     assert [type(r) for r in results] == [Answer, Definite, Answer, Answer]
     assert str(results[1]) == "that text is not wanted here"
@@ -206,7 +209,7 @@ async def test_an_outcome_of_a_newer_release_is_indefinite_and_the_session_goes_
     cluster: Cluster, session: Session
 ) -> None:
     cluster.newer_text = "new"
-    answers = [session.submit(Post("ada", (text,))) for text in ("a", "new", "b")]
+    answers = [session._writes.submit(Post("ada", (text,))) for text in ("a", "new", "b")]
     results = await asyncio.gather(*answers, return_exceptions=True)
     assert [type(r) for r in results] == [Answer, UnknownOutcome, Answer]
     assert not results[1].definite
@@ -218,16 +221,16 @@ async def test_an_unreferenced_session_is_released() -> None:
             await client.session().login("ada")
         await asyncio.sleep(timing.IDLE_STREAM_SECONDS + ROUND_TRIPS_SECONDS)
         gc.collect()
-        assert not len(client._sessions)
+        assert not len(client._queues)
 
 
 async def test_an_idle_stream_is_closed_and_the_next_one_is_watched(cluster: Cluster, session: Session) -> None:
     with takes(timing.IDLE_STREAM_SECONDS):
-        await until(lambda: session._sender._stream.over)
+        await until(lambda: session._writes._sender._stream.over)
     await session.login("ada")
     cluster.leader.hang()
     await session.login("ada")
-    assert session.master != cluster.leader.address
+    assert session._writes.master != cluster.leader.address
 
 
 def test_an_alarm_can_be_moved_at_the_very_moment_when_it_is_due() -> None:
@@ -245,11 +248,11 @@ def test_an_alarm_can_be_moved_at_the_very_moment_when_it_is_due() -> None:
 
 async def test_a_command_that_was_lost_on_its_way_is_sent_again(cluster: Cluster, session: Session) -> None:
     cluster.faults = {"lose the command": 1.0}
-    lost = session.submit(Post("ada", ("lost",)))
+    lost = session._writes.submit(Post("ada", ("lost",)))
     await until(lambda: cluster.lost)
     cluster.faults = {}
     with takes(0, timing.CALL_PAUSES_SECONDS[1]):
-        await asyncio.gather(lost, session.submit(Post("ada", ("next",))))
+        await asyncio.gather(lost, session._writes.submit(Post("ada", ("next",))))
     assert cluster.posted == ["lost", "next"]
 
 
@@ -269,10 +272,10 @@ async def test_concurrent_calls_take_effect_in_their_order_also_when_the_window_
 
 async def test_a_write_past_its_deadline_does_not_delay_the_others(cluster: Cluster, session: Session) -> None:
     cluster.hang_masters()
-    answers = [session.submit(Post("ada", ("x",))) for _ in range(3)]
+    answers = [session._writes.submit(Post("ada", ("x",))) for _ in range(3)]
     answers[2].cancel()
     with takes(10):
-        await session.drain()
+        await session._writes.drain()
     assert [type(a.exception()) for a in answers[:2]] == [Indefinite] * 2
 
 
@@ -282,18 +285,18 @@ async def test_drain_covers_calls_that_wait_for_room(client: Client, window: int
     await session.login("ada")
     posts = [asyncio.create_task(session.post("ada", str(number))) for number in range(5 * window)]
     await asyncio.sleep(0)  # all calls have begun
-    await session.drain()
-    await session.close()
+    await session._writes.drain()
+    await session._writes.close()
     positions = await asyncio.gather(*posts)
     assert positions == sorted(set(positions))
 
 
 async def test_callbacks_of_answers_have_run_after_a_drain(session: Session) -> None:
-    answer, counted = session.submit(Post("ada", ("x",))), []
+    answer, counted = session._writes.submit(Post("ada", ("x",))), []
 
     async def drain_at_the_answer() -> None:
         await answer
-        await session.drain()
+        await session._writes.drain()
         assert counted == [answer]
 
     draining = asyncio.create_task(drain_at_the_answer())
@@ -330,9 +333,9 @@ async def test_closing_fails_unanswered_writes(cluster: Cluster) -> None:
         session = client.session()
         await session.login("ada")
         cluster.leader.hang()
-        answer = session.submit(Post("ada", ("x",)))
-        await until(lambda: session._outbox.on_the_way)
-        unsent = session.submit(Post("ada", ("y",)))
+        answer = session._writes.submit(Post("ada", ("x",)))
+        await until(lambda: session._writes._outbox.on_the_way)
+        unsent = session._writes.submit(Post("ada", ("y",)))
     with pytest.raises(Indefinite, match="closed"):
         await answer
     with pytest.raises(Definite, match="not sent"):
@@ -343,7 +346,7 @@ async def test_closing_while_there_is_no_master_is_no_crash(cluster: Cluster) ->
     async with Client(cluster.router_addresses) as client:
         await cluster.kill_masters()
         await until(lambda: not client.connected)
-        answer = client.session().submit(Login("ada"))
+        answer = client.session()._writes.submit(Login("ada"))
         await asyncio.sleep(0)
     with pytest.raises(Definite, match="the session was closed before the answer"):
         await answer

@@ -88,8 +88,8 @@ async def test_post_all_starts_with_no_more_than_a_slow_line_carries_in_time(
 ) -> None:
     cluster.leader.takes_writes.clear()
     posting = asyncio.ensure_future(session.post_all("ada", ["x" * 4000] * 200))
-    await until(lambda: session._outbox.on_the_way and not session._outbox.has_waiting)
-    posts: list[Post] = [item.write for item in session._outbox._on_the_way.values()]
+    await until(lambda: session._writes._outbox.on_the_way and not session._writes._outbox.has_waiting)
+    posts: list[Post] = [item.write for item in session._writes._outbox._on_the_way.values()]
     assert 8 * 4000 * sum(len(post.texts) for post in posts) / 256_000 < Limits().deadline_seconds / 2
     cluster.leader.takes_writes.set()
     assert await posting == 200

@@ -11,6 +11,7 @@ from tests.client.virtual_time import takes
 from tests.waiting import until
 from tinysns.client import Client, CursorAhead, Definite, Limits, Session, Unreachable
 from tinysns.client._reads.timeline import MAX_UNREAD_BYTES
+from tinysns.client.low_level import timeline_batches
 from tinysns.domain.writes import Post
 
 
@@ -91,7 +92,7 @@ async def test_a_reported_death_ends_streams_that_look_healthy() -> None:
         await cluster.met_by(client)
         session = client.session()
         await _pair(session)
-        async with aclosing(client.timeline_batches("bob", heartbeat_ms=120_000)) as batches:
+        async with aclosing(timeline_batches(client, "bob", heartbeat_ms=120_000)) as batches:
             await session.post("ada", ["before"])
             assert [p.text for p in await anext(batches)] == ["before"]
             dead = cluster.leader
@@ -124,7 +125,7 @@ async def test_death_of_all_routers_is_not_noticed() -> None:
             for n in range(20):
                 await session.post("ada", [str(n)])
                 assert (await anext(posts)).text == str(n)
-            assert session.master == cluster.leader.address
+            assert session._writes.master == cluster.leader.address
 
 
 async def test_routes_come_from_the_next_router_after_one_dies() -> None:
@@ -147,7 +148,7 @@ async def test_after_a_crash_of_the_client_nothing_waits_for_ever() -> None:
             assert (await anext(posts)).text == "before"
             await cluster.kill_masters()
             waiting = [asyncio.ensure_future(anext(posts)), asyncio.ensure_future(session.post("ada", ["after"]))]
-            await until(lambda: not client.connected and len(session._outbox))
+            await until(lambda: not client.connected and len(session._writes._outbox))
             client._tasks.start("crash", crash())
             with takes(0):
                 for error in await asyncio.gather(*waiting, return_exceptions=True):

@@ -9,6 +9,7 @@ from tests.client.double import Cluster
 from tests.client.virtual_time import VirtualLoop, now, takes
 from tests.waiting import until
 from tinysns.client import Client, Indefinite, Limits, Wait
+from tinysns.client.low_level import timeline_batches
 from tinysns.client.waits import Waits
 from tinysns.domain.writes import Follow, Login, Post
 
@@ -18,7 +19,7 @@ async def test_an_outage_causes_one_notice_at_its_start_and_one_at_its_end() -> 
     async with Cluster() as cluster, Client(cluster.router_addresses, on_wait=told.append) as client:
         session = client.session()
         await session.login("ada")
-        async with aclosing(client.timeline_batches("ada", heartbeat_ms=50)) as batches:
+        async with aclosing(timeline_batches(client, "ada", heartbeat_ms=50)) as batches:
             await anext(batches)
             await cluster.kill_masters()
             began = now()
@@ -63,7 +64,7 @@ async def test_idle_timelines_sessions_and_consumers_cause_no_notice() -> None:
     told: list[Wait] = []
     async with Cluster() as cluster, Client(cluster.router_addresses, on_wait=told.append) as client:
         await client.session().login("ada")
-        async with aclosing(client.timeline_batches("ada", heartbeat_ms=200)) as batches:
+        async with aclosing(timeline_batches(client, "ada", heartbeat_ms=200)) as batches:
             await anext(batches)
             await asyncio.sleep(5)  # the consumer thinks
             for _ in range(50):  # and then waits for longer than that in all
@@ -93,7 +94,7 @@ async def test_an_outage_logs_one_warning_unless_the_program_takes_notices(
     async with Cluster() as cluster, Client(cluster.router_addresses, on_wait=on_wait) as client:
         await cluster.kill_masters()
         await until(lambda: not client.connected)
-        reading = [asyncio.ensure_future(anext(client.timeline_batches("ada"))) for _ in range(100)]
+        reading = [asyncio.ensure_future(anext(timeline_batches(client, "ada"))) for _ in range(100)]
         await asyncio.sleep(20)
         for future in reading:
             future.cancel()

@@ -13,7 +13,8 @@ from tests.course.clients import CourseClient
 from tests.router.support import Router, report, running
 from tests.service.support import fails, round_trips
 from tests.waiting import fast_forward, until
-from tinysns.client import Limits, Session
+from tinysns.client import Limits
+from tinysns.client.write_queue import WriteQueue
 from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Follow, Login, Post, Unfollow
 from tinysns.router import proxy
@@ -364,13 +365,13 @@ async def test_a_client_that_goes_away_leaves_nothing_behind_but_its_posts(
 async def test_an_idle_timeline_opens_no_write_stream(
     cluster: Cluster, router: Router, client: CourseClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    sessions = list[Session]()
+    sessions = list[WriteQueue]()
 
-    def recorded(*arguments: Any, **more: Any) -> Session:
-        sessions.append(Session(*arguments, **more))
+    def recorded(*arguments: Any, **more: Any) -> WriteQueue:
+        sessions.append(WriteQueue(*arguments, **more))
         return sessions[-1]
 
-    monkeypatch.setattr(proxy, "Session", recorded)
+    monkeypatch.setattr(proxy, "WriteQueue", recorded)
     async with client.timeline("ann") as ann:
         master = cluster.masters[0]
         assert master.streams == 0

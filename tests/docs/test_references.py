@@ -10,6 +10,7 @@ import pytest
 import chaos.cli
 import tinysns.cli.__main__
 from tests.docs.pages import PAGES, ROOT, blocks, inline_code, tokens
+from tinysns import client
 
 MANUAL = [page for page in PAGES if page != "CHANGELOG.md"]  # the changelog also names things that were removed
 PROGRAMS = {"sns": tinysns.cli.__main__.main, "sns-chaos": chaos.cli.cli}
@@ -75,6 +76,13 @@ def test_messages_and_comments_name_pages_and_sections_that_exist() -> None:
 
 
 @pytest.mark.git
+def test_the_client_has_no_public_method_that_the_manual_lacks() -> None:
+    """The next release must keep whatever the manual shows, and users take any public method for a promise."""
+    shown = set(re.findall(r"[.`](\w+)[(`]", (ROOT / "docs/using.md").read_text())) | {"aclose"}  # for `aclosing`
+    classes = [getattr(client, name) for name in client.__all__ if re.search("(Client|User|Session|Timeline)$", name)]
+    assert {name for one in classes for name in dir(one) if not name.startswith("_")} <= shown
+
+
 def test_the_reference_has_every_variable_that_a_user_can_set() -> None:
     """Such a variable is read with a fallback, but nothing sets it. Or a text tells the user to pass it with `-e`."""
     text = sources("playbooks/*.yml", "roles/*.yml", "roles/*.j2", "chaos/hosts/inventory.py")

@@ -11,6 +11,7 @@ import grpc
 from tests.integration import course_clients
 from tests.waiting import until
 from tinysns.client import Client
+from tinysns.client.low_level import timeline_batches
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.rpc.tls import MASTER, opener_for_clients
 from tinysns.wire.v1 import sns_pb2, sns_pb2_grpc
@@ -90,7 +91,7 @@ class LibrarySubscriber(Subscriber):
         has_caught_up = asyncio.Event()
 
         async def read() -> None:
-            batches = client.timeline_batches(self.user, self._after, newest=self._newest, heartbeat_ms=100)
+            batches = timeline_batches(client, self.user, self._after, newest=self._newest, heartbeat_ms=100)
             async with aclosing(batches):
                 async for batch in batches:
                     for post in plain(batch):

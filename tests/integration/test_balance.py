@@ -17,6 +17,7 @@ import pytest
 from tests.integration.course_clients import SNS, User
 from tinysns.client import Limits
 from tinysns.client._links import timing
+from tinysns.client.low_level import timeline_batches
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import router_pb2, router_pb2_grpc
@@ -152,7 +153,7 @@ async def test_library_clients_that_arrive_at_once_are_balanced(
         await asyncio.gather(*(stack.enter_async_context(client) for client in ours))
 
         async def read(number: int) -> None:
-            async for _ in ours[number % clients].timeline_batches(FOLLOWER, heartbeat_ms=IDLE_HEARTBEAT_MS):
+            async for _ in timeline_batches(ours[number % clients], FOLLOWER, heartbeat_ms=IDLE_HEARTBEAT_MS):
                 pass
 
         reading = [asyncio.create_task(read(number)) for number in range(TIMELINES)]

@@ -49,13 +49,13 @@ async def test_a_session_goes_on_when_its_master_stops_amid_writes_that_it_does_
         await session.login("ann")
         await session.login("bob")
         await session.follow("bob", "ann")
-        name = next(n for n, address in service.client_masters.items() if address == session.master)
+        name = next(n for n, address in service.client_masters.items() if address == session._writes.master)
         texts = [f"{n} " + "x" * 60_000 for n in range(200)]  # 12 MB: far more than gRPC and the kernel hold
         posting = asyncio.ensure_future(session.post_all("ann", texts))
         received = [(await anext(posts)).text]  # so it is under way
         with stopped(service.master_pid(name)):
             assert await posting == len(texts)
-            assert session.master != service.client_masters[name]
+            assert session._writes.master != service.client_masters[name]
             received += [(await anext(posts)).text for _ in texts[1:]]
             assert received == texts
 

@@ -32,16 +32,16 @@ async def test_a_deleted_post_is_gone_on_all_masters_even_after_a_restart(servic
     ann, bob = tag + "ann", tag + "bob"
     async with service.client() as client:
         position = await posted(client, ann, bob)
-        assert not await client.delete_post(bob, position), "it is the post of another author"
-        assert await client.delete_post(ann, position)
+        assert not await client.user(bob).delete_post(position), "it is the post of another author"
+        assert await client.user(ann).delete_post(position)
         assert [post.text for post in (await client.author_page(ann)).posts] == ["c", "a"]
         service.kill_master(await service.leader())
         for master in service.client_masters.values():
             assert await texts(client, bob, master) == ["a", "c"]
         for missing in (position, 0, (1 << 64) - 1):
-            assert not await client.delete_post(ann, missing)
+            assert not await client.user(ann).delete_post(missing)
         with pytest.raises(Definite, match="nobody"):
-            await client.delete_post("nobody", position)
+            await client.user("nobody").delete_post(position)
     await digests_agree(service)
 
 
@@ -72,11 +72,11 @@ async def test_a_registered_author_needs_the_token_and_an_operator_does_not(serv
         position = await posted(anyone, ann, bob)
         await anyone.session().register(ann, "secret")
         with pytest.raises(Definite, match="registered"):
-            await anyone.delete_post(ann, position)
+            await anyone.user(ann).delete_post(position)
         async with Client(routers, token="secret", **options) as author:
-            assert await author.delete_post(ann, position)
+            assert await author.user(ann).delete_post(position)
         async with Client([service.router], to_master=service.to_master, limits=HOWEVER_SLOW) as operator:
-            assert await operator.delete_post(ann, position + 1)
+            assert await operator.user(ann).delete_post(position + 1)
         assert await texts(anyone, bob) == ["a"]
 
 
@@ -84,7 +84,7 @@ async def test_a_post_is_deleted_while_a_voter_is_down(service: LocalCluster, ta
     ann, bob = tag + "ann", tag + "bob"
     service.kill_host("h3")
     async with service.client() as client:
-        assert await client.delete_post(ann, await posted(client, ann, bob))
+        assert await client.user(ann).delete_post(await posted(client, ann, bob))
         service.revive("h3")
         await service.ready()
         assert await texts(client, bob, service.client_masters["h3"]) == ["a", "c"]

@@ -15,8 +15,7 @@ from tests.integration.checks import check_masters
 from tests.integration.crashes import CRASHABLE, PlannedCrash
 from tests.signpost import Signpost
 from tests.waiting import until
-from tinysns.client import Client
-from tinysns.client.session import Limits, Session
+from tinysns.client import Client, Limits, Session
 from tinysns.domain.positions import entry_of
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Command, Follow, Login, Post, Unfollow, Write
 from tinysns.local.local_cluster import LocalCluster
@@ -58,7 +57,7 @@ async def test_writes_take_effect_once_when_the_leader_dies_with_a_full_pipeline
         session, first_asked = client.session(), client.route.order[0]
         answers = await send_all(session, writes)
         death = await crash.wait()
-        assert (session.master == first_asked) == (through == "standby")
+        assert (session._writes.master == first_asked) == (through == "standby")
     model = Model()
     expected = [model.apply(Command(1, number, w))[0] for number, w in enumerate(writes, start=1)]
     assert [answer.outcome for answer in answers] == [answer.outcome for answer in expected]
@@ -102,8 +101,8 @@ async def send_all(session: Session, writes: Sequence[Write]) -> list[Answer]:
     """With as many in flight as a session may have."""
     answers = []
     for number, write in enumerate(writes):
-        await session.room()
-        answers.append(session.submit(write))
+        await session._writes.room()
+        answers.append(session._writes.submit(write))
         if number == SESSION_WINDOW - 1:
             assert not any(answer.done() for answer in answers)
     return await asyncio.gather(*answers)

@@ -117,9 +117,9 @@ async def ready_to_post(service: LocalCluster, tag: str) -> tuple[str, str, str,
     async with service.client() as client:
         session = client.session()
         for write in setting(author, fan):
-            await session.room()
-            session.submit(write)
-        await session.drain()
+            await session._writes.room()
+            session._writes.submit(write)
+        await session._writes.drain()
     return await service.leader(), author, fan, [f"{tag} {n}" for n in range(POSTS)]
 
 

@@ -98,7 +98,7 @@ async def test_a_reader_that_is_down_blocks_no_deletion_and_applies_it_later(ser
         await session.post("cy", ["a mistake", "a post"])
         service.kill_host("h5")
         mistake, _ = await client.history("di", only=[service.client_masters["h4"]])
-        assert await client.delete_post("cy", mistake.position)
+        assert await client.user("cy").delete_post(mistake.position)
         service.revive_host("h5")
         await service.ready()
         assert [post.text for post in await client.history("di", only=[service.client_masters["h5"]])] == ["a post"]

@@ -44,9 +44,9 @@ async def test_writes_of_all_kinds_keep_their_order_at_each_level(make_service: 
         bob = client.user("bob")
         await bob.login()
         first = await bob.post(["a", "b"])
-        before = await bob.session.submit(Deletion("bob", first))
+        before = await bob._writes.submit(Deletion("bob", first))
         await members.raise_level([service.router], 120, service.to_master)
-        after = await bob.session.submit(Deletion("bob", first + 1))
+        after = await bob._writes.submit(Deletion("bob", first + 1))
         assert before.outcome is after.outcome is Outcome.DONE
         assert before.position == 0 < after.position, "only a numbered write has a position"
         await check_order(client, "cy")

@@ -124,7 +124,7 @@ async def post_and_delete(service: LocalCluster, client: Client, release: str) -
     else:
         service.kill_master(restarted)  # a deletion needs all voters
         await service.leader()
-    assert await client.delete_post("u3", first.position)
+    assert await client.user("u3").delete_post(first.position)
     service.revive_host(restarted)
     await service.leader()
     assert await client.history("u1", only=(service.client_masters[restarted],)) == [*timeline, second]
@@ -187,7 +187,7 @@ async def test_data_of_0_2_0_needs_all_voters_for_a_deletion_until_its_level_ris
     async with service.client() as client:
         (service.folder / standby / OLDER).touch()
         with pytest.raises(UpgradeNeeded, match=standby):
-            await client.delete_post(first.author, first.position)
+            await client.user(first.author).delete_post(first.position)
         with pytest.raises(Definite, match=f"{standby} runs an older release"):
             await raise_level()
         (service.folder / standby / OLDER).unlink()
@@ -207,4 +207,4 @@ async def test_data_of_0_2_0_needs_all_voters_for_a_deletion_until_its_level_ris
 
         await raise_level()
         service.stop_slave(standby)
-        assert await client.delete_post(second.author, second.position)
+        assert await client.user(second.author).delete_post(second.position)

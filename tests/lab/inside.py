@@ -16,6 +16,7 @@ import msgspec
 import uvloop
 
 from tinysns.client import Client, Definite, Limits, SnsError, Unreachable
+from tinysns.client.low_level import timeline_batches
 from tinysns.domain.writes import Answer, Outcome, Post
 from tinysns.operators.status import ClusterStatus, RouterState, cluster_status, digest, master_state, slave_state
 
@@ -79,7 +80,7 @@ class _Load:
         """Waits for all answers, and for the follower to have seen as many posts."""
         self._stopping.set()
         await self._writing
-        await self._session.drain()
+        await self._session._writes.drain()
         try:
             async with asyncio.timeout(_LAST_POSTS_SECONDS):
                 while len(self.received) < len(self.acknowledged) and not self._reading.done():
@@ -99,13 +100,13 @@ class _Load:
         due = loop.time()
         while not self._stopping.is_set():
             try:
-                await self._session.room(_WRITE_SECONDS)
+                await self._session._writes.room(_WRITE_SECONDS)
             except SnsError as e:
                 self.failures.append(str(e))
                 return
             number += 1
             text = f"{self.run} {number}"
-            future = self._session.submit(Post(self.author, (text,)), _WRITE_SECONDS)
+            future = self._session._writes.submit(Post(self.author, (text,)), _WRITE_SECONDS)
             future.add_done_callback(self._answered(number, text))
             due = max(due + every_seconds, loop.time())
             await asyncio.sleep(due - loop.time())
@@ -120,7 +121,7 @@ class _Load:
             else:
                 self.acknowledged[number] = text
                 self.acknowledged_ns.append(time.monotonic_ns())
-                master = self._session.master
+                master = self._session._writes.master
                 if master and self.masters[-1:] != [master]:
                     self.masters.append(master)
 
@@ -128,7 +129,7 @@ class _Load:
 
     async def _read(self, only: list[str]) -> None:
         try:
-            async for batch in self.client.timeline_batches(self.follower, only=only, heartbeat_ms=_HEARTBEAT_MS):
+            async for batch in timeline_batches(self.client, self.follower, only=only, heartbeat_ms=_HEARTBEAT_MS):
                 self.received += [post.text for post in batch]
                 self._more.set()
         except SnsError as e:

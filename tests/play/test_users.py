@@ -25,7 +25,7 @@ async def test_a_deleted_post_leaves_the_page_and_an_unfollow_is_explained(tmp_p
             users.post("stays")
             users.post("goes")
             await until(lambda: len(users.posts) == 2, "both posts have arrived")
-            await client.delete_post(WRITER, users.position)
+            await client.user(WRITER).delete_post(users.position)
             await until(lambda: [post.text for post in users.posts] == ["stays"], "the deleted post has left")
             assert not users.problems
 

@@ -81,7 +81,7 @@ async def test_clients_outside_get_public_addresses(cluster: Cluster, router: Ro
             assert (await client.list("ada")).users == ("ada",)
             report(router.routing, 2, leader=2, term=2)
             await until(lambda: client.route.leader == public(masters[1]))
-            assert set(client.masters) == set(map(public, masters))
+            assert set(client.route.order) == set(map(public, masters))
             assert (client.route.routers, client.route.readers) == ((outer,), (public(masters[3]),))
             assert client.route.read_from == client.route.spread == client.route.readers
         assert Reply.FromString(await ask(outer, "/csce438.SNSRouter/GetConnectInfo")).msg == f"{outer},{outer}"

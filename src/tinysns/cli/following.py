@@ -20,7 +20,7 @@ async def _unknown(session: Session, user: str, target: str) -> str:
     """Return the unknown one of the two names; empty if the service does not answer."""
     with suppress(SnsError):
         try:
-            await session.unfollow(user, user)  # every release refuses this, but first checks that the user exists
+            await session.unfollow(user, user)  # the service refuses this, but first checks that the user exists
         except Refusal as e:
             return user if e.outcome is Outcome.UNKNOWN_USER else target
     return ""

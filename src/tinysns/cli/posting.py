@@ -13,12 +13,13 @@ import click
 
 from tinysns.cli.lines import Line
 from tinysns.client import Client, Definite, Indefinite, SnsError, Unreachable
-from tinysns.client._writes.pipeline import PostPipeline
+from tinysns.client.low_level import writes_of
+from tinysns.client.pipeline import PostPipeline
 
 
 async def post_lines(client: Client, user: str, lines: AsyncIterator[list[Line]]) -> int:
     """Post all lines that are not blank in order, and return how many. Raise SnsError."""
-    pipeline, sent = PostPipeline(client.session(), user), _Sent()
+    pipeline, sent = PostPipeline(writes_of(client.session()), user), _Sent()
     try:
         async for some in lines:
             texts, problem = _texts(some)

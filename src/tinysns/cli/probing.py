@@ -10,6 +10,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from tinysns.client import Client, SnsError
+from tinysns.client.low_level import writes_of
 from tinysns.domain.writes import PROBE
 
 _EVERY_SECONDS = 0.01
@@ -32,8 +33,8 @@ async def probe(client: Client, file: Path) -> None:
     while True:
         answers = seen.answers
         try:
-            await session.room()  # unanswered writes may fill the window
-            await session.submit(PROBE)
+            await writes_of(session).room()  # unanswered writes may fill the window
+            await writes_of(session).submit(PROBE)
             seen.answers += 1
         except SnsError as e:
             seen.failure = str(e)

@@ -6,6 +6,7 @@ from contextlib import aclosing
 from unicodedata import bidirectional, category
 
 from tinysns.client import Client, TimelinePost
+from tinysns.client.low_level import history_batches, timeline_batches
 
 _BIDI_CONTROLS = ("LRE", "RLE", "LRO", "RLO", "PDF", "LRI", "RLI", "FSI", "PDI")
 
@@ -15,8 +16,8 @@ async def posts(
 ) -> AsyncGenerator[list[TimelinePost]]:
     """Yield non-empty batches of posts, at most `limit` posts in all. `forever`: wait for new ones. Raise SnsError."""
     left = limit
-    read = client.timeline_batches if forever else client.history_batches
-    async with aclosing(read(user, after_position)) as batches:
+    read = timeline_batches if forever else history_batches
+    async with aclosing(read(client, user, after_position)) as batches:
         async for batch in batches:
             if shown := batch[:left]:
                 yield shown

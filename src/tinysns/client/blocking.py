@@ -1,9 +1,10 @@
 """A client without asyncio, for scripts. Its event loop runs in a separate thread.
 
 with BlockingClient("localhost:3010") as client:
-    client.login("ada")
-    client.post_all("ada", open("lines.txt"))
-    for post in client.history("bob"):
+    ada = client.user("ada")
+    ada.login()
+    ada.post_all(open("lines.txt"))
+    for post in client.user("bob").history():
         print(post.author, post.text)
 """
 
@@ -22,13 +23,12 @@ from typing import Any, Generic, Self, TypeVar
 from tinysns.client._deriving import blocking
 from tinysns.client._flag import Flag
 from tinysns.client._process import check_process, enter_process, is_forked
-from tinysns.client._writes.pipeline import post_from_thread
-from tinysns.client.blocking_user import BlockingUser
 from tinysns.client.client import Client
 from tinysns.client.limits import Limits
+from tinysns.client.pipeline import post_from_thread
 from tinysns.client.session import Session
 from tinysns.client.timeline import BlockingTimeline, Timeline
-from tinysns.client.user import User
+from tinysns.client.user import BlockingUser, User
 from tinysns.client.waits import Wait
 from tinysns.runtime.tasks import start_task
 
@@ -187,11 +187,7 @@ class BlockingClient:
     list = blocking(_reads, Client.list)
 
     def post_all(self, author: str, texts: str | Iterable[str]) -> int:
-        """Post any number of texts in order, and return how many.
-
-        If this raises SnsError, its `posted` is the number of posts that certainly took effect: the first ones.
-        """
-        return post_from_thread(self._wait, self._session, author, texts)
+        return post_from_thread(self._wait, self._session._writes, author, texts)
 
     def timeline(
         self,

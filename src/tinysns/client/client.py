@@ -31,6 +31,7 @@ from tinysns.client.route import Route
 from tinysns.client.session import Session
 from tinysns.client.user import User
 from tinysns.client.waits import Wait, Waits
+from tinysns.client.write_queue import WriteQueue
 from tinysns.domain.addresses import BadAddress, router_list
 from tinysns.domain.writes import SESSION_WINDOW
 from tinysns.rpc.bearer import check_token
@@ -85,8 +86,7 @@ class Client(Reads):
         super().__init__(Picker(pool), limits, waits, token, self._require_connected)
         self._to_router = opener_for_clients(ca, ROUTER)
         self._routes: Routes | None = None
-        self._sessions = WeakSet[Session]()  # weak, so that programs need not close each session
-        self._deletions: Session | None = None
+        self._queues = WeakSet[WriteQueue]()  # weak, so that programs need not close each user
         self._state: Literal["new", "connected", "closed"] = "new"
         self._changing_state = asyncio.Lock()
         self._loop: asyncio.AbstractEventLoop | None = None  # while it is connected
@@ -112,8 +112,8 @@ class Client(Reads):
         check_loop(self._loop)
         async with self._changing_state:
             self._state = "closed"
-            for session in list(self._sessions):  # at once: a call that waits must not find only the client closed
-                session.fail("the session was closed before the answer")
+            for queue in list(self._queues):  # at once: a call that waits must not find only the client closed
+                queue.fail("the session was closed before the answer")
             self._picker.close("the client was closed before the answer")
             await self._stop()
             self._loop = None
@@ -143,11 +143,6 @@ class Client(Reads):
         return self._pool.route
 
     @property
-    def masters(self) -> tuple[str, ...]:
-        """The addresses of all known masters, in the order in which the client tries them."""
-        return self._pool.order
-
-    @property
     def connected(self) -> tuple[str, ...]:
         """The addresses of the masters to which this client is connected."""
         return tuple(link.address for link in self._pool.connected())
@@ -158,22 +153,13 @@ class Client(Reads):
         `token`: that of the name, if it is registered; needs TLS. By default, the client's token.
         Raise ValueError for a token that cannot be sent.
         """
-        return User(name, self._token if token is None else token, self._calls_with)
+        token = self._token if token is None else token
+        self._check_token(token)
+        return User(name, self._new_queue(SESSION_WINDOW, token, rests=True), self._reads_with)
 
     def session(self, window: int = SESSION_WINDOW) -> Session:
-        """Return a new session. It ends with the client, or when nothing refers to it.
-
-        You can create it before the client connects, but it writes only afterwards.
-
-        `window`: the maximum number of writes in flight.
-        """
-        return self._new_session(window, self._token, rests=False)
-
-    async def delete_post(self, author: str, position: int) -> bool:
-        """Delete a post, as `Session.delete_post` does. All calls of this method share one session."""
-        self._require_connected()
-        self._deletions = self._deletions or self.session()
-        return await self._deletions.delete_post(author, position)
+        """Return an object for the writes of several users in one order. `window`: the maximum number in flight."""
+        return Session(self._new_queue(window, self._token, rests=False), self._reads_with)
 
     async def _connect(self) -> None:
         try:
@@ -194,16 +180,14 @@ class Client(Reads):
         if self._routes is not None:
             await self._routes.close()
 
-    def _calls_with(self, token: str) -> tuple[Reads, Session]:
-        """Return what a User needs."""
+    def _reads_with(self, token: str) -> Reads:
         self._check_token(token)
-        reads = Reads(self._picker, self._limits, self._waits, token, self._require_connected)
-        return reads, self._new_session(SESSION_WINDOW, token, rests=True)
+        return Reads(self._picker, self._limits, self._waits, token, self._require_connected)
 
-    def _new_session(self, window: int, token: str, *, rests: bool) -> Session:
+    def _new_queue(self, window: int, token: str, *, rests: bool) -> WriteQueue:
         if self._state == "closed":
             self._require_connected()
-        session = Session(
+        queue = WriteQueue(
             self._picker,
             self._tasks,
             self._limits,
@@ -214,8 +198,8 @@ class Client(Reads):
             on_submit=self._require_connected,
             token=token,
         )
-        self._sessions.add(session)
-        return session
+        self._queues.add(queue)
+        return queue
 
     def _check_token(self, token: str) -> None:
         check_token(token)
@@ -233,6 +217,6 @@ class Client(Reads):
     def _crashed(self, error: BaseException) -> None:
         """Fail all pending calls after a bug in a background task, because their answers would never arrive."""
         sentence = f"the client has crashed: {error!r}"
-        for session in self._sessions:
-            session.fail(sentence)
+        for queue in self._queues:
+            queue.fail(sentence)
         self._picker.close(sentence)

@@ -2,7 +2,7 @@
 
 import builtins  # in the annotations of Reads, `list` means its method from Python 3.14 on
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
-from contextlib import AsyncExitStack, aclosing, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from functools import partial
 from numbers import Integral
 
@@ -21,13 +21,10 @@ from tinysns.client.results import Listing, TimelinePost
 from tinysns.client.timeline import Timeline
 from tinysns.client.waits import Waiting, Waits
 from tinysns.domain.names import check_name
-from tinysns.domain.pace import MASTER_HEARTBEAT_SECONDS
 from tinysns.rpc import calls
 from tinysns.runtime.limiter import Deadline
 from tinysns.runtime.time_limit import TimeLimit
 from tinysns.wire.v1 import sns_pb2
-
-HEARTBEAT_MS = round(1000 * MASTER_HEARTBEAT_SECONDS)
 
 
 class Reads(Pages):
@@ -81,28 +78,6 @@ class Reads(Pages):
         unanswered, limit = partial(self._unanswered, waiting, only), self._picker.read_limit(Work.TIMELINE, only)
         return Timeline(subscribe, after_position or 0, self._limits.deadline_seconds, unanswered, limit.slot)
 
-    async def timeline_batches(
-        self,
-        user: str,
-        after_position: int | None = 0,
-        *,
-        newest: int = 0,
-        only: Sequence[str] = (),
-        heartbeat_ms: int = HEARTBEAT_MS,
-    ) -> AsyncGenerator[builtins.list[TimelinePost]]:
-        """Yield the posts of `timeline` in batches as they arrive, which is faster.
-
-        An empty batch means that there are no more posts at the moment. One comes after each `heartbeat_ms` without
-        posts; 0: never.
-        """
-        self._check_connected()
-        request = _request(user, after_position, newest)
-        idle_seconds = heartbeat_ms / 1000 if heartbeat_ms else None
-        subscription = Subscription(self._picker, self._waiting_for(user), Cursor(request), only, self._token)
-        async with aclosing(batches_of(subscription, idle_seconds)) as batches:
-            async for batch in batches:
-                yield batch
-
     async def history(
         self, user: str, after_position: int | None = 0, *, newest: int = 0, only: Sequence[str] = ()
     ) -> builtins.list[TimelinePost]:
@@ -111,13 +86,12 @@ class Reads(Pages):
         `newest`: start this many posts before the end.
         Raise Unreachable, and the errors of `timeline`.
         """
-        batches = self.history_batches(user, after_position, newest=newest, only=only)
+        batches = self._history_batches(user, after_position, newest, only)
         return [post async for batch in batches for post in batch]
 
-    async def history_batches(
-        self, user: str, after_position: int | None = 0, *, newest: int = 0, only: Sequence[str] = ()
+    async def _history_batches(
+        self, user: str, after_position: int | None, newest: int, only: Sequence[str]
     ) -> AsyncGenerator[builtins.list[TimelinePost]]:
-        """Yield the posts of `history` in batches as they arrive. No batch is empty."""
         waiting = self._waiting_for(user)
         self._check_connected()
         request = _request(user, after_position, newest, until_now=True)
@@ -152,6 +126,11 @@ class Reads(Pages):
         except CursorAhead:
             return None
         return next((post for post in page.posts if post.position == position), None)
+
+    def _subscribe(self, user: str, after_position: int | None, newest: int, only: Sequence[str]) -> Subscription:
+        self._check_connected()
+        cursor = Cursor(_request(user, after_position, newest))
+        return Subscription(self._picker, self._waiting_for(user), cursor, only, self._token)
 
     async def _read(self, what: str, method: "Method[Q, A]", request: Q) -> A:
         self._check_connected()

@@ -4,10 +4,10 @@ import asyncio
 import math
 import traceback
 from collections import deque
-from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from contextlib import AbstractAsyncContextManager, suppress
 from numbers import Real
-from typing import Any, NoReturn, Self, TypeVar
+from typing import Any, Self, TypeVar
 
 from tinysns.client._deriving import Run
 from tinysns.client._process import check_loop
@@ -20,7 +20,7 @@ from tinysns.runtime.time_limit import TimeLimit
 T = TypeVar("T")
 
 
-class Timeline(AsyncGenerator[TimelinePost]):
+class Timeline(AsyncIterator[TimelinePost]):
     """The result of `Client.timeline`. It opens at its first use, and stays open after a timeout or cancellation.
 
     It ends with `close`, with the end of an `async with` block, with an error, or when nothing refers to it.
@@ -130,13 +130,6 @@ class Timeline(AsyncGenerator[TimelinePost]):
             raise
         return post
 
-    async def asend(self, _: None, /) -> TimelinePost:
-        return await anext(self)
-
-    async def athrow(self, error: Any, value: Any = None, _: Any = None, /) -> NoReturn:
-        await self.aclose()
-        raise error if value is None else value
-
     def __del__(self) -> None:
         if not self._is_closed:
             self.close()
@@ -241,14 +234,7 @@ class BlockingTimeline(Iterator[TimelinePost]):
         self.close()
 
     def __next__(self) -> TimelinePost:
-        return self._timeline._take() or self._unless_closed(self._timeline.asend(None), StopIteration)
-
-    def send(self, _: None, /) -> TimelinePost:
-        return next(self)
-
-    def throw(self, error: Any, value: Any = None, _: Any = None, /) -> NoReturn:
-        self.close()
-        raise error if value is None else value
+        return self._timeline._take() or self._unless_closed(self._timeline.__anext__(), StopIteration)
 
     def _unless_closed(self, work: Coroutine[Any, Any, T], end: Callable[[], Exception]) -> T:
         """Run `work`. Raise `end` if the timeline is closed, even if its client is closed as well."""

@@ -6,6 +6,7 @@ from contextlib import aclosing
 from dataclasses import dataclass
 
 from tinysns.client import Client, TimelinePost
+from tinysns.client.low_level import timeline_batches
 from tinysns.lessons.scene import ANN, BOB, LEADER, STANDBYS, Scene, is_answered
 from tinysns.wire.v1 import master_pb2
 
@@ -106,7 +107,7 @@ async def _read_from_replaced_leader(scene: Scene) -> None:
 
 async def _first_posts(bob: Client, master: str) -> list[TimelinePost]:
     """Return the posts that this master has for bob when it opens his timeline."""
-    async with aclosing(bob.timeline_batches(BOB, only=[master])) as batches:
+    async with aclosing(timeline_batches(bob, BOB, only=[master])) as batches:
         return await anext(batches)
 
 

@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 from chaos.checks.delivery import check_delivery
 from chaos.records.history import Delivery, ReceiverHistory, Result, Write, WriterHistory, number_of
 from tinysns.client import Client, Limits, Session, TimelinePost
+from tinysns.client.low_level import writes_of
 from tinysns.client.waits import ignore_wait
 from tinysns.lessons.lines import Kind, Line
 from tinysns.lessons.scene_logs import SceneLogs
@@ -93,7 +94,7 @@ class Scene:
     async def _send(self, write: Write) -> None:
         write.position = await self._ann.post(ANN, write.text)
         write.answered_ns, write.result = time.monotonic_ns(), Result.OK
-        host = next(name for name, address in self.cluster.masters.items() if address == self._ann.master)
+        host = next(name for name, address in self.cluster.masters.items() if address == writes_of(self._ann).master)
         self.say(f"{host} acknowledges it.")
 
     def receive(self, how: str, posts: Sequence[TimelinePost]) -> None:

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from tinysns.client import Client, Session, TimelinePost
 from tinysns.client.errors import Definite, Refusal, SnsError, refusal
+from tinysns.client.low_level import writes_of
 from tinysns.domain.writes import PROBE, Answer, Post
 from tinysns.runtime.tasks import Tasks
 
@@ -84,7 +85,7 @@ class Users:
         if len(self.waiting) >= _MAX_WAITING:
             raise Definite(f"{_MAX_WAITING} posts wait already; bring back a quorum first")
         write = Post(WRITER, (text,))
-        answer = self._session.submit(write)
+        answer = writes_of(self._session).submit(write)
         self.waiting.append(ShownPost(WRITER, _shortened(text), time.time()))
         self._tasks.start("post", self._await_post(write, self.waiting[-1], answer))
         self._on_change()
@@ -93,7 +94,7 @@ class Users:
         """Measure a write that has no effect. By default, it goes through the session of the posts."""
         if len(self._unanswered) < _MAX_WAITING:
             with suppress(SnsError):  # such as a full disk, which a post reports
-                await self._measure((session or self._session).submit(PROBE))
+                await self._measure(writes_of(session or self._session).submit(PROBE))
 
     async def _await_post(self, write: Post, post: ShownPost, pending: Awaitable[Answer]) -> None:
         try:

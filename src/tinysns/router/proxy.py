@@ -19,8 +19,8 @@ from tinysns.client._proxy import FAILURES, Cursor, Link, Outbox, Picker, Pool, 
 from tinysns.client.errors import Definite, SnsError
 from tinysns.client.limits import Limits
 from tinysns.client.route import decode
-from tinysns.client.session import Session
 from tinysns.client.waits import Waits
+from tinysns.client.write_queue import WriteQueue
 from tinysns.course.interfaces import Interface
 from tinysns.domain.writes import Answer, Write
 from tinysns.router.course_messages import CourseMessages, MessageOf
@@ -72,8 +72,8 @@ class Proxy:
 
     def session(self) -> "_ProxySession":
         outbox = Outbox(random_session, insists=True)
-        session = Session(self._picker, self._tasks, self._limits, self._waits, outbox, window=1, rests=True)
-        return _ProxySession(self.connect, session)
+        writes = WriteQueue(self._picker, self._tasks, self._limits, self._waits, outbox, window=1, rests=True)
+        return _ProxySession(self.connect, writes)
 
     async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
         return await self._read(f"/{interface.service}/{method}", request, seconds)
@@ -179,7 +179,7 @@ class Proxy:
 class _ProxySession:
     """A course.backend.WriteSession for routers."""
 
-    def __init__(self, connect: Callable[[], Awaitable[None]], session: Session) -> None:
+    def __init__(self, connect: Callable[[], Awaitable[None]], session: WriteQueue) -> None:
         self._connect, self._session = connect, session
 
     async def write(self, write: Write, seconds: float | None = None) -> Answer:

@@ -13,6 +13,7 @@ from tinysns.cli.shell import course_texts
 from tinysns.cli.shell.screen import EndOfInput, Interrupt, Screen
 from tinysns.client import Client, Session, SnsError, TimelinePost
 from tinysns.client.errors import refusal
+from tinysns.client.low_level import timeline_batches, writes_of
 from tinysns.domain.writes import Answer, Post
 
 _SHOWN_CHARACTERS = 40  # of a post that failed
@@ -72,11 +73,11 @@ class TimelineMode:
     async def _post(self, text: str) -> None:
         post = Post(self._user, (text,))
         try:
-            await self._screen.interruptible(self._guarded(self._session.room()))
+            await self._screen.interruptible(self._guarded(writes_of(self._session).room()))
         except Interrupt:
             await self._screen.remark(f"sns: not posted: {_beginning(post)}")
             raise
-        answer = self._session.submit(post)
+        answer = writes_of(self._session).submit(post)
         answer.add_done_callback(lambda a: a.cancelled() or a.exception())  # avoid "exception was never retrieved"
         self._sent.put_nowait((post, answer))
         self._unanswered += 1
@@ -86,7 +87,7 @@ class TimelineMode:
         # A terminal shows the newest post last. The course client shows it first.
         await self._show(old if self._screen.interactive else old[::-1])
         self._caught_up.set()
-        async with aclosing(self._client.timeline_batches(self._user, old[-1].position if old else began)) as batches:
+        async with aclosing(timeline_batches(self._client, self._user, old[-1].position if old else began)) as batches:
             async for batch in batches:
                 await self._show(batch)
 

@@ -126,7 +126,7 @@ class PostPipeline:
 
 
 def post_from_thread(wait: Run, window: Window, author: str, texts: str | Iterable[str]) -> int:
-    """Do what `Session.post_all` does, but read `texts` in the calling thread, because that may block."""
+    """Do what `User.post_all` does, but read `texts` in the calling thread, because that may block."""
     pipeline = PostPipeline(window, author)
     for batch in pipeline.packed(texts):
         wait(pipeline.add(batch))
