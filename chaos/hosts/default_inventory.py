@@ -1,7 +1,7 @@
 """Finds the inventory that sns-chaos uses without -i: the one that ansible-playbook would use.
 
-Up to 0.7.0, the default was always the lab's inventory in the current directory. A command written for those releases
-must not inject its faults into other hosts, so `require_consent` stops it.
+In a checkout, a command without -i may be meant for the lab. It must not inject its faults into the other hosts that
+ansible.cfg names, so `require_consent` stops it.
 """
 
 import json

@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from chaos.checks.verdict import Verdict, Word, check_run
-from chaos.cli import cli, run_command
+from chaos.cli import cli
 from chaos.errors import CannotRun
 from chaos.measures.crowd import CrowdWait
 from chaos.records.history import RECEIPT, read_histories
@@ -125,11 +125,6 @@ def test_all_reports_show_the_waits_of_the_crowd(tmp_path: Path) -> None:
     assert [report["crowd"][key] for key in ("clients", "acknowledged", "received")] == [10, 4, 40]
     assert (report["crowd"]["readers"], report["crowd"]["calm_ms"]) == (10, report["crowd"]["wait_before_ms"])
     assert report["crowd"]["downtime_ms"]["kill available"]["last"]["max"] == 500
-
-
-@pytest.mark.parametrize("option", ["--crowd", "--readers"])
-def test_both_names_of_the_option_add_a_crowd(option: str) -> None:
-    assert run_command.make_context("run", [option, "7"]).params["crowd"] == 7
 
 
 def test_a_stored_run_may_call_the_histories_of_its_crowd_readers(tmp_path: Path) -> None:

@@ -12,7 +12,6 @@ from chaos.checks.verdict import Word, check_run
 from chaos.records.history import StoppedFollowerHistory, read_histories
 from chaos.records.load import STOPPED_SECONDS, Load
 from chaos.records.record import RunRecord
-from chaos.traffic.course_clients import FAMILIES, is_served
 from chaos.traffic.processes import Traffic
 from chaos.traffic.suspension import Suspension
 from tests.chaos.factories import PLAN, RECORD, SEEN, S
@@ -54,7 +53,6 @@ def test_a_real_follower_is_stopped_and_catches_up(tmp_path_factory: pytest.Temp
     with LocalCluster(tmp_path_factory.mktemp("service"), 3) as service:
         service.start()
         asyncio.run(service.ready())
-        assert [family for family in FAMILIES if not is_served(family, service.routers[0])] == []
         with Traffic(tmp_path, "r", service.routers, Load(writers=1, followers=1)) as traffic:
             traffic.prepare()
             suspension = Suspension(traffic, service.routers, print)

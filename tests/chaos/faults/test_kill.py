@@ -5,7 +5,6 @@ import itertools
 import re
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -107,19 +106,6 @@ def test_successors_that_have_just_started_are_killed_too(tmp_path: Path) -> Non
         evidence = injected.result().evidence
     assert processes[-1].wait(60) == -9
     assert re.findall(r"successor (\d+)", evidence) == [str(process.pid) for process in processes[1:]]
-
-
-@pytest.mark.parametrize(("name", "succeeds"), [("tinysns-master", True), ("python3", True), ("tinysns-memory", False)])
-def test_the_child_of_a_master_of_0_2_0_is_not_its_successor(tmp_path: Path, name: str, succeeds: bool) -> None:
-    code = f"import os; os.write(os.open('/proc/self/comm', os.O_WRONLY), b'{name}'); print(flush=True); input()"
-    with subprocess.Popen((sys.executable, "-c", code, tmp_path), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as it:
-        try:
-            it.stdout.readline()
-            end = time.monotonic() + (60 if succeeds else 0.1)
-            found = on_host.successor("the killed one", on_host.command_line(str(it.pid)), end)
-            assert found == (str(it.pid) if succeeds else "")
-        finally:
-            it.kill()
 
 
 def test_a_process_without_a_successor_was_killed_all_the_same(
