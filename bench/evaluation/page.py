@@ -10,7 +10,7 @@ from bench.results import Measure, Results, entries
 from bench.tables import of_report
 from chaos.measures.percentiles import summarise
 from chaos.records.history import Histories
-from chaos.records.kinds import Target, target_name
+from chaos.records.kinds import Target
 from chaos.records.load import Load, Pace
 from chaos.report.contents import Run
 from chaos.report.plots import COLOURS, new_figure
@@ -68,7 +68,7 @@ def _draw(path: Path, kills: Run) -> None:
         took_ms = [(received_ns - sent_ns) / 1e6 for sent_ns, received_ns in posts]
         axes.scatter(seconds, took_ms, s=2, linewidths=0, color="#34495e", rasterized=True)
         lines = {
-            f"{target_name(fault.target)} killed": axes.axvline(
+            f"{fault.target} killed": axes.axvline(
                 (fault.asked_ns - began_ns) / 1e9, color=COLOURS[fault.target], linewidth=1
             )
             for fault in kills.record.faults

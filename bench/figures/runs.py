@@ -17,7 +17,7 @@ from bench.tables import of_report, paragraphs, table
 from chaos.errors import CannotRun
 from chaos.measures.recovery import Outcome
 from chaos.measures.waits import Client
-from chaos.records.kinds import kind_of, stored_kind
+from chaos.records.kinds import kind_of
 from chaos.records.plan import LASTS
 from chaos.report import build
 from chaos.report.rows import LEADER_KILLS, NO_FAULT, Row
@@ -80,7 +80,7 @@ def _table_of_faults(rows: Mapping[str, Row]) -> str:
 
 def _explained(row: str) -> str:
     """Return the name of a row, after the first sentence of its fault's description. The leader is implied."""
-    description = kind_of(stored_kind(row.partition(" of ")[0])).description
+    description = kind_of(row.partition(" of ")[0]).description
     name = row.removesuffix(" of leader")
     return f"{description.partition('. ')[0].removesuffix('.')} (*{name}*)" if description else row
 

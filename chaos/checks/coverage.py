@@ -11,7 +11,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from chaos.checks.agreement import compared
 from chaos.records.counts import counted
 from chaos.records.history import Histories, Result
-from chaos.records.kinds import target_name
 from chaos.records.plan import Plan
 from chaos.records.record import RunRecord
 
@@ -60,7 +59,7 @@ def _faults(plan: Plan, record: RunRecord) -> Iterator[str]:
         yield "the plan has no faults"
     for fault in record.faults:
         if fault.asked_ns and not fault.recovered_ns and not fault.problem:
-            target = f"the {target_name(fault.target)} on {fault.host}"
+            target = f"the {fault.target} on {fault.host}"
             yield f"window {fault.window}: the run ended before {target} had recovered"
 
 

@@ -117,14 +117,14 @@ class Partition(_BetweenHosts):
 
 
 class DropIncoming(_BetweenHosts):
-    kind = "deaf"
+    kind = "drop-incoming"
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         return _drop("saddr", others), ""
 
 
 class DropOutgoing(_BetweenHosts):
-    kind = "mute"
+    kind = "drop-outgoing"
 
     def rules(self, host: InventoryHost, others: Sequence[InventoryHost]) -> tuple[str, str]:
         return "", _drop("daddr", others)
@@ -212,7 +212,7 @@ exit 1"""
 
 
 class Throttle(Delay):
-    kind = "narrow"
+    kind = "throttle"
     discipline: ClassVar[str] = "tbf rate 1mbit burst 4kb latency 400ms"
 
     def proof(self, place: Place) -> str:

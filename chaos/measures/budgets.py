@@ -12,7 +12,6 @@ from enum import StrEnum
 
 from chaos.measures.old_measures import OldMeasures
 from chaos.measures.waits import Client
-from chaos.records.kinds import kind_name
 from chaos.records.plan import Plan
 from chaos.records.record import FaultRecord
 
@@ -46,10 +45,6 @@ class Budget:
     kind: str
     limit_ms: float
     gaps: tuple[NetGap, ...]
-
-    @property
-    def name(self) -> str:
-        return kind_name(self.kind)
 
     @property
     def worst(self) -> NetGap | None:
@@ -97,6 +92,6 @@ def budget_warnings(plan: Plan) -> Iterator[str]:
     kinds = {step.kind for step in plan.steps}
     for kind, limit_ms in plan.budgets_ms.items():
         if kind not in kinds:
-            yield f"The budget of {kind_name(kind)} matches no fault of this run: add that fault, or remove the budget."
+            yield f"The budget of {kind} matches no fault of this run: add that fault, or remove the budget."
         elif not limit_ms:
-            yield f"The budget of {kind_name(kind)} is 0, which sets no limit."
+            yield f"The budget of {kind} is 0, which sets no limit."

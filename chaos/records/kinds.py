@@ -11,8 +11,7 @@ from enum import Enum, StrEnum, auto
 class Target(StrEnum):
     """The role of a process. For faults of a whole host, it selects the host."""
 
-    LEADER = "available"
-    AVAILABLE = LEADER  # the assignment's name
+    LEADER = "leader"
     STANDBY = "standby"
     READER = "reader"  # a master without a vote
     SLAVE = "slave"
@@ -107,8 +106,8 @@ _KINDS = {
     ),
     "partition": Kind("The host is partitioned from the others. Clients still reach it."),
     "split": Kind("Half the voters, rounded down, are partitioned off. With four, neither half has a quorum."),
-    "deaf": Kind("Packets from other hosts are dropped. Outgoing ones still arrive."),
-    "mute": Kind("Packets to other hosts are dropped. Incoming ones still arrive."),
+    "drop-incoming": Kind("Packets from other hosts are dropped. Outgoing ones still arrive."),
+    "drop-outgoing": Kind("Packets to other hosts are dropped. Incoming ones still arrive."),
     "partial": Kind("The host is partitioned from one standby. Both still reach all others."),
     "clients": Kind(
         "Clients cannot reach the host. Other hosts can, and its clients must fail over.",
@@ -116,7 +115,7 @@ _KINDS = {
     ),
     "loss": Kind("The host loses 10 % of service packets. This affects both directions.", disconnects=Reach.HOST),
     "delay": Kind("Outgoing packets are delayed by 80 to 120 ms.", disconnects=Reach.HOST),
-    "narrow": Kind(
+    "throttle": Kind(
         "The host sends at most 1 Mbit/s. Packets queue for up to 400 ms, then are dropped.", disconnects=Reach.HOST
     ),
     "disk-full": Kind("The data disk is full.", ends=Reach.TARGET, max_ends=math.inf),
@@ -152,36 +151,20 @@ _KINDS = {
     ),
 }
 _UNKNOWN = Kind("", disconnects=Reach.HOST, ends=Reach.HOST, max_ends=math.inf)
-# Programs and stored runs depend on the names on the left, so files and the registry of faults have them.
-_PLAIN_KINDS = {"deaf": "drop-incoming", "mute": "drop-outgoing", "narrow": "throttle"}
-_STORED_KINDS = {plain: stored for stored, plain in _PLAIN_KINDS.items()}
+# Plans and records up to release 0.9.0 have the names on the left.
+_RENAMED = {"available": "leader", "deaf": "drop-incoming", "mute": "drop-outgoing", "narrow": "throttle"}
 
 
 def kind_of(kind: str) -> Kind:
-    """Return a kind by its name in files. One that this checkout lacks may do anything on its hosts."""
+    """Return a kind by its name. One that this checkout lacks may do anything on its hosts."""
     return _KINDS.get(kind, _UNKNOWN)
 
 
-def kind_name(kind: str) -> str:
-    """Return a kind of fault as people read it."""
-    return _PLAIN_KINDS.get(kind, kind)
-
-
-def stored_kind(name: str) -> str:
-    """Return a kind of fault as files and the registry of faults have it."""
-    return _STORED_KINDS.get(name, name)
-
-
-def target_name(target: str) -> str:
-    """Return a target as people read it. Files and options also have the assignment's name for the leader."""
-    return "leader" if target == "available" else target
-
-
-def stored_target(name: str) -> str:
-    """Return a target as files and the registry of faults have it."""
-    return "available" if name == "leader" else name
+def current_name(stored: str) -> str:
+    """Translate a kind or a target that was read from a plan or a record."""
+    return _RENAMED.get(stored, stored)
 
 
 def fault_name(kind: str, target: str) -> str:
     """Return a fault as people read it, such as "kill of leader"."""
-    return f"{kind_name(kind)} of {target_name(target)}"
+    return f"{kind} of {target}"

@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from chaos.records.journal import JournalEntry, read_journal
-from chaos.records.kinds import ProcessIdentity, Reach, Target, fault_name
+from chaos.records.kinds import ProcessIdentity, Reach, Target, current_name, fault_name
 from chaos.records.lines import Field, Recorder, Tail
 
 FILE = "run.jsonl"
@@ -183,6 +183,7 @@ def read_record(folder: Path) -> RunRecord:
         **over,
         "began_ns": traffic.get("t", 0),
         "ended_ns": over.get("t", 0),
+        "load": over.get("load", "").replace("--readers", "--crowd"),  # stored runs can have either name
         "masters": started.get("masters", "").split(),
         "router_hosts": dict(word.split("=") for word in started.get("doors", "").split()),
         "clients": [line["name"] for line in events["client"]],
@@ -209,4 +210,11 @@ def _fault_fields(line: Mapping[str, Any]) -> dict[str, Any]:
     def process(name: str) -> ProcessIdentity:
         return ProcessIdentity(*(line.get(f"{name}_{key}", 0) for key in ("pid", "incarnation", "term")))
 
-    return {**line, "before": process("before"), "after": process("after"), "baseline_wait_ms": line.get("bare_ms", 0)}
+    return {
+        **line,
+        "kind": current_name(line["kind"]),
+        "target": current_name(line["target"]),
+        "before": process("before"),
+        "after": process("after"),
+        "baseline_wait_ms": line.get("bare_ms", 0),
+    }

@@ -78,7 +78,7 @@ def _notes(run: Run) -> Iterator[str]:
         yield f"The crowd's figure is the longest wait of any of its {counted(run.seen.crowd_size, 'client')}."
     if run.clock_error_ms:
         yield f"Kill times are accurate to {run.clock_error_ms:.1f} ms."
-    if free := [f"{one.name}={one.worst.whole_ms}" for one in run.verdict.budgets if one.worst and not one.limit_ms]:
+    if free := [f"{one.kind}={one.worst.whole_ms}" for one in run.verdict.budgets if one.worst and not one.limit_ms]:
         yield f"Largest net gaps in ms, for --budget: {', '.join(free)}."
     if any(one.limit_ms for one in run.verdict.budgets):
         yield NET_GAP

@@ -15,7 +15,7 @@ def write_junit(run: Run) -> None:
     verdict, suite = run.verdict, TestSuite("chaos")
     for measures in run.old_measures:
         fault = measures.checked.fault
-        case = TestCase(f"window {fault.window}: {fault.kind} of {fault.target} on {fault.host}", "chaos.faults")
+        case = TestCase(f"window {fault.window}: {fault.label} on {fault.host}", "chaos.faults")
         case.time = measures.gaps_ms.get(Client.WRITES, 0) / 1000
         if fault.problem:
             case.result = [Failure(fault.problem)]

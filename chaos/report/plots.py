@@ -13,7 +13,7 @@ from chaos.measures.downtime import NEVER, NS_PER_MS, Wait
 from chaos.measures.waits import Client, acknowledgements, deliveries
 from chaos.report.contents import Run, duration
 
-COLOURS = {"available": "#c0392b", "standby": "#d68910", "reader": "#117a65", "slave": "#7d3c98", "router": "#2471a3"}
+COLOURS = {"leader": "#c0392b", "standby": "#d68910", "reader": "#117a65", "slave": "#7d3c98", "router": "#2471a3"}
 _OTHER = "#566573"
 _MIN_WAIT_MS = 1.0
 _MAX_NAMES = 24  # of faults; more would overlap, and the page also shows them under the pointer

@@ -112,7 +112,7 @@ def crowd_waits(rows: Rows, size: int) -> Table:
 def budget_line(budget: Budget) -> str:
     """Return the limit and the measured value, for formats without a table of budgets."""
     measured = f"measured {budget.worst.whole_ms} ms in {budget.worst.place}" if budget.worst else "no such fault"
-    return f"budget of {budget.name}: limit {budget.limit_ms:.10g} ms, {measured}"
+    return f"budget of {budget.kind}: limit {budget.limit_ms:.10g} ms, {measured}"
 
 
 def _recovery(row: Row, kind: Client) -> tuple[str, ...]:

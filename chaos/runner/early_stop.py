@@ -9,7 +9,6 @@ from pathlib import Path
 from chaos.measures.old_measures import gaps_ms
 from chaos.measures.waits import Client
 from chaos.records.history import Result, history_files
-from chaos.records.kinds import kind_name
 from chaos.records.lines import HistoryLine, Tail
 from chaos.records.record import FaultRecord
 
@@ -32,7 +31,7 @@ class EarlyStop:
         budget_ms = self._budgets_ms.get(fault.kind, 0)
         if budget_ms and fault.asked_ns and self._longest_ms(fault) - fault.baseline_wait_ms > budget_ms:
             # No figure: the verdict measures more clients, so the report would have two for one fault.
-            return f"window {fault.window} exceeded the budget of {kind_name(fault.kind)}"
+            return f"window {fault.window} exceeded the budget of {fault.kind}"
         return ""
 
     def _longest_ms(self, fault: FaultRecord) -> float:

@@ -9,7 +9,7 @@ from chaos.faults import FAULTS
 from chaos.hosts.inventory import ANY, Inventory
 from chaos.hosts.remotes import Remotes
 from chaos.hosts.status import ClusterView, look
-from chaos.records.kinds import Target, fault_name, kind_name, stored_kind, stored_target, target_name
+from chaos.records.kinds import Target, fault_name
 from chaos.records.plan import KILLS, Plan
 from chaos.waiting import NotYet, retry
 from tinysns.operators.status import MasterState, RouterState, SlaveState
@@ -32,21 +32,20 @@ def read_faults(text: str, has_readers: bool = False) -> Sequence[Name]:
     Raises CannotRun for an unknown fault.
     """
     if text == "kill":
-        return (*KILLS, ("kill", "available"), ("kill", "reader")) if has_readers else KILLS
+        return (*KILLS, ("kill", "leader"), ("kill", "reader")) if has_readers else KILLS
     found: dict[Name, None] = {}
     for word in text.split(","):
         kind, _, target = word.strip().partition(":")
-        kind, target = stored_kind(kind), stored_target(target)
         of_kind = [name for name in FAULTS if kind in ("all", name[0])]
         if target:
             names = [name for name in of_kind if name[1] == target]
         else:
             names = [name for name in of_kind if has_readers or name[1] != Target.READER]
         if of_kind and not names:
-            targets = ", ".join(dict.fromkeys(target_name(target) for _, target in of_kind))
-            raise CannotRun(f"there is no fault {word.strip()!r}; the targets of {kind_name(kind)} are: {targets}")
+            targets = ", ".join(dict.fromkeys(target for _, target in of_kind))
+            raise CannotRun(f"there is no fault {word.strip()!r}; the targets of {kind} are: {targets}")
         if not names:
-            known = ", ".join(dict.fromkeys(kind_name(kind) for kind, _ in FAULTS))
+            known = ", ".join(dict.fromkeys(kind for kind, _ in FAULTS))
             raise CannotRun(f"there is no fault {word.strip()!r}; choose from: {known}")
         found |= dict.fromkeys(names)
     return tuple(found)
@@ -56,8 +55,7 @@ def read_budgets(words: Iterable[str]) -> dict[str, float]:
     """Parse texts such as "kill=200" into limits in ms, by kind of fault. Raises CannotRun."""
     found = {}
     for word in words:
-        name, _, ms = word.partition("=")
-        kind = stored_kind(name)
+        kind, _, ms = word.partition("=")
         if kind not in {kind for kind, _ in FAULTS} or not ms.isdecimal():
             raise CannotRun(f"--budget {word} must be the kind of a fault and milliseconds, as in --budget kill=200")
         found[kind] = float(ms)
@@ -69,7 +67,7 @@ def split_by_support(remotes: Remotes, wanted: Sequence[Name]) -> tuple[tuple[Na
 
     Raises CannotRun for faults that are impossible in the playground.
     """
-    of_hosts = dict.fromkeys(kind_name(kind) for kind, target in wanted if FAULTS[kind, target].needs_real_host)
+    of_hosts = dict.fromkeys(kind for kind, target in wanted if FAULTS[kind, target].needs_real_host)
     if of_hosts and remotes.inventory.is_playground:
         raise CannotRun(f"{', '.join(of_hosts)}: only possible on real hosts; start some with `sudo make demo`")
     reasons = {name: FAULTS[name].available(remotes) for name in dict.fromkeys(wanted)}

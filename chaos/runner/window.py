@@ -17,7 +17,6 @@ from chaos.faults.signals import sham
 from chaos.hosts.clock import HostClock, read_clock
 from chaos.hosts.remotes import RemoteError, Remotes
 from chaos.hosts.status import ClusterView, look
-from chaos.records.kinds import kind_name
 from chaos.records.plan import Plan, Step
 from chaos.records.record import FaultRecord, RunRecorder
 from chaos.runner.activity import Activity
@@ -222,7 +221,7 @@ class FaultWindow:
         try:
             return retry(lambda: fault.revert(self.remotes, victim), _UNDO_SECONDS, RemoteError)
         except NotYet as e:
-            sentence = f"window {self.number}: the runner could not undo the fault {kind_name(fault.kind)} {e}"
+            sentence = f"window {self.number}: the runner could not undo the fault {fault.kind} {e}"
             try:
                 self.recorder.write("problem", sentence=sentence)
             finally:

@@ -14,7 +14,7 @@ MS = 1_000_000
 S = 1000 * MS
 POSTS = 400  # of each author
 EVERY_NS = 5 * MS
-PLAN = Plan(seed=1, window_seconds=1.0, steps=(Step("kill", "available", 0.3, 0.0), Step("kill", "slave", 0.3, 0.0)))
+PLAN = Plan(seed=1, window_seconds=1.0, steps=(Step("kill", "leader", 0.3, 0.0), Step("kill", "slave", 0.3, 0.0)))
 
 
 def position(author: int, number: int) -> int:
@@ -62,7 +62,7 @@ RECORD = RunRecord(
     hosts=1,
     masters=("h1",),
     faults=(
-        FaultRecord(1, "kill", "available", "h1", 300 * MS, 305 * MS, 900 * MS, "1.0", *_MASTERS),
+        FaultRecord(1, "kill", "leader", "h1", 300 * MS, 305 * MS, 900 * MS, "1.0", *_MASTERS),
         FaultRecord(2, "kill", "slave", "h1", 1300 * MS, 1305 * MS, 1900 * MS, "2.0", *_SLAVES),
     ),
     windows=(WindowRecord(1, 1, S), WindowRecord(2, S, 2 * S)),

@@ -18,7 +18,7 @@ _FILES = ("probe-1", "writer-1", "course-1", "course-2", "follower-1", "reread-h
 
 def simulate(
     folder: Path,
-    targets: Sequence[str] = ("available",),
+    targets: Sequence[str] = ("leader",),
     stalls: Sequence[tuple[int, int]] = ((SIGNAL_NS, 50 * MS),),
     idle_cores: float = 1.0,
     load: str = "--writers 1 --followers 1 --every-ms 20",

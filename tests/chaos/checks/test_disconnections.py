@@ -28,8 +28,8 @@ SECONDS = range(1, 200)  # each author posts once in each, so a post has the num
 AUTHOR = WriterHistory("writer-1", "w", [Write(f"r/w/{n}", n, n * S, n * S, Result.OK, n) for n in SECONDS], True)
 READ = ReceiverHistory("reread-h1", [Delivery(0, n, "w", f"r/w/{n}") for n in SECONDS], ended=True, live=False)
 KILL = FaultRecord(2, "kill", "router", "h1", asked_ns=50 * S, done_ns=50 * S, recovered_ns=53 * S)
-LOSS = replace(KILL, kind="loss", target="available", healed_ns=52 * S)  # clients notice it by second 54
-EARLIER = FaultRecord(1, "kill", "available", "h2", asked_ns=40 * S, recovered_ns=48 * S)
+LOSS = replace(KILL, kind="loss", target="leader", healed_ns=52 * S)  # clients notice it by second 54
+EARLIER = FaultRecord(1, "kill", "leader", "h2", asked_ns=40 * S, recovered_ns=48 * S)
 LATER = replace(EARLIER, window=3, asked_ns=80 * S, recovered_ns=88 * S)
 
 

@@ -14,7 +14,7 @@ from tests.chaos.checks.short_runs import assert_sentences
 from tests.chaos.factories import MS, PLAN, RECORD, SEEN
 from tinysns.domain.events import Ended
 
-FAULT = FaultRecord(1, "kill", "available", "h1", asked_ns=300, recovered_ns=900)
+FAULT = FaultRecord(1, "kill", "leader", "h1", asked_ns=300, recovered_ns=900)
 END = ProcessEnd("master", "h1", 41, noticed_ns=500)
 
 
@@ -25,7 +25,7 @@ def is_crash(fault: FaultRecord, *ends: ProcessEnd) -> bool:
 @pytest.mark.parametrize(
     ("fault", "explained"),
     [
-        ("kill:available", {"master"}),
+        ("kill:leader", {"master"}),
         ("kill:slave", {"slave"}),
         ("kill:router", {"router"}),
         ("pause:slave", {"slave"}),
@@ -34,8 +34,8 @@ def is_crash(fault: FaultRecord, *ends: ProcessEnd) -> bool:
         ("memory:reader", {"master", "slave"}),
         ("disk-full:standby", {"master"}),
         ("disk-slow:standby", set()),
-        ("link:available", set()),
-        ("clock:available", set()),
+        ("link:leader", set()),
+        ("clock:leader", set()),
         ("power:standby", {"master", "slave", "router"}),
         ("of-a-later-release:standby", {"master", "slave", "router"}),
     ],

@@ -36,7 +36,7 @@ def changed(**fields: object) -> RunRecord:
 def test_a_good_run_passes_without_a_reason() -> None:
     verdict = check_run(PLAN, RECORD, SEEN)
     assert (verdict.word, verdict.reasons) == (Word.PASS, ())
-    assert [checked.fault.target for checked in verdict.faults] == ["available", "slave"]
+    assert [checked.fault.target for checked in verdict.faults] == ["leader", "slave"]
     assert verdict.between_faults
 
 
@@ -214,19 +214,19 @@ def test_only_the_last_posts_of_a_timeline_may_be_lost_with_its_router() -> None
 @pytest.mark.parametrize(
     ("fault", "at_router", "at_backup_router"),
     [
-        ("kill:available", Word.FAIL, Word.FAIL),
+        ("kill:leader", Word.FAIL, Word.FAIL),
         ("kill-again:standby", Word.FAIL, Word.FAIL),
-        ("pause:available", Word.FAIL, Word.FAIL),
-        ("partition:available", Word.FAIL, Word.FAIL),
-        ("disk-full:available", Word.FAIL, Word.FAIL),
-        ("clock:available", Word.FAIL, Word.FAIL),
+        ("pause:leader", Word.FAIL, Word.FAIL),
+        ("partition:leader", Word.FAIL, Word.FAIL),
+        ("disk-full:leader", Word.FAIL, Word.FAIL),
+        ("clock:leader", Word.FAIL, Word.FAIL),
         ("kill:slave", Word.FAIL, Word.PASS),
-        ("restart:available", Word.FAIL, Word.PASS),
-        ("memory:available", Word.FAIL, Word.PASS),
-        ("clients:available", Word.PASS, Word.PASS),
-        ("link:available", Word.PASS, Word.PASS),
-        ("power:available", Word.PASS, Word.PASS),
-        ("rolling:available", Word.PASS, Word.PASS),
+        ("restart:leader", Word.FAIL, Word.PASS),
+        ("memory:leader", Word.FAIL, Word.PASS),
+        ("clients:leader", Word.PASS, Word.PASS),
+        ("link:leader", Word.PASS, Word.PASS),
+        ("power:leader", Word.PASS, Word.PASS),
+        ("rolling:leader", Word.PASS, Word.PASS),
     ],
 )
 def test_lost_posts_are_excused_only_if_the_fault_disconnects_their_router(

@@ -47,7 +47,7 @@ def test_a_healthy_cluster_has_no_problems() -> None:
 
 
 def test_each_target_selects_a_process_of_its_role() -> None:
-    assert FAULTS["kill", "available"].choose(cluster(), 0.9).host == "h2"
+    assert FAULTS["kill", "leader"].choose(cluster(), 0.9).host == "h2"
     assert {FAULTS["kill", "standby"].choose(cluster(), choice / 10).host for choice in range(10)} == {"h1", "h3", "h4"}
     assert {FAULTS["kill", "slave"].choose(cluster(), choice / 10).host for choice in range(10)} == {
         "h1", "h2", "h3", "h4",
@@ -59,7 +59,7 @@ def test_a_reader_is_a_target_of_its_own_and_loses_its_power_in_a_blackout() -> 
     view = cluster(readers=1)
     assert {FAULTS["kill", "standby"].choose(view, choice / 10).host for choice in range(10)} == {"h1", "h3"}
     assert FAULTS["kill", "reader"].choose(view, 0.0).host == "h4"
-    assert FAULTS["blackout", "available"].choose(view, 0.0).together_with == ("h1", "h3", "h4")
+    assert FAULTS["blackout", "leader"].choose(view, 0.0).together_with == ("h1", "h3", "h4")
     assert FAULTS["kill", "reader"].available(FakeHosts()) == "the cluster has no readers"
 
 
@@ -67,12 +67,12 @@ def test_only_a_cluster_with_readers_gets_their_faults_without_asking() -> None:
     for text in ("kill", "pause", "all"):
         assert "reader" in {target for _, target in read_faults(text, has_readers=True)}
         assert "reader" not in {target for _, target in read_faults(text)}
-    assert read_faults("kill:reader,kill:leader") == (("kill", "reader"), ("kill", "available"))
+    assert read_faults("kill:reader,kill:leader") == (("kill", "reader"), ("kill", "leader"))
 
 
 def test_without_a_leader_no_process_is_killed() -> None:
     with pytest.raises(CannotInject, match="no master leads"):
-        FAULTS["kill", "available"].choose(cluster(leader=9), 0.0)
+        FAULTS["kill", "leader"].choose(cluster(leader=9), 0.0)
 
 
 @pytest.mark.parametrize("target", ["standby", "slave", "router"])
@@ -131,7 +131,7 @@ def test_a_process_that_has_no_command_line_yet_is_waited_for(
 @pytest.mark.parametrize(
     ("target", "host", "error", "sentence"),
     [
-        ("available", {}, RemoteError, "is not tinysns.master"),
+        ("leader", {}, RemoteError, "is not tinysns.master"),
         ("router", {"user": "somebody"}, RemoteError, "does not belong to somebody"),
         ("router", {"cgroup": "/other.service"}, RemoteError, "is not in the control group /other.service"),
         ("router", {"main_pid": 1}, CannotInject, "systemd reports 1"),
@@ -169,7 +169,7 @@ def restarted(view: ClusterView, host: str, **change: int) -> ClusterView:
 
 
 def test_a_killed_master_is_back_only_with_new_pid_incarnation_and_term() -> None:
-    fault, before = FAULTS["kill", "available"], cluster()
+    fault, before = FAULTS["kill", "leader"], cluster()
     victim = fault.choose(before, 0.0)
     assert fault.missing(before, victim) == "the master of h2 is not back"
     assert "incarnation" in fault.missing(restarted(before, "h2", pid=999), victim)

@@ -168,19 +168,19 @@ def test_the_example_fault_in_the_docs_works() -> None:
 
 
 def test_a_partial_partition_is_between_the_leader_and_one_standby() -> None:
-    victim = FAULTS["partial", "available"].choose(cluster(leader=2), 0.4)
+    victim = FAULTS["partial", "leader"].choose(cluster(leader=2), 0.4)
     assert (victim.host, victim.apart_from) == ("h2", ("h3",))
 
 
 def test_a_split_leaves_no_quorum_on_either_side() -> None:
-    victim = FAULTS["split", "available"].choose(cluster(leader=2), 0.4)
+    victim = FAULTS["split", "leader"].choose(cluster(leader=2), 0.4)
     assert (victim.host, victim.together_with, victim.apart_from) == ("h2", ("h1",), ("h3", "h4"))
 
 
 def test_a_split_counts_voters_and_leaves_the_readers_with_the_majority() -> None:
-    victim = FAULTS["split", "available"].choose(cluster(leader=2, readers=1), 0.4)
+    victim = FAULTS["split", "leader"].choose(cluster(leader=2, readers=1), 0.4)
     assert (victim.host, victim.together_with, victim.apart_from) == ("h2", (), ("h1", "h3", "h4"))
 
 
 def test_a_host_whose_switch_the_inventory_does_not_name_keeps_its_power() -> None:
-    assert "no power_off and power_on of h1, h2, h3, h4" in FAULTS["power", "available"].available(FakeHosts())
+    assert "no power_off and power_on of h1, h2, h3, h4" in FAULTS["power", "leader"].available(FakeHosts())

@@ -21,7 +21,7 @@ sh() { cat "$group/memory.swap.max" "$group/memory.swappiness" | grep -qvx 0 || 
 
 @pytest.mark.parametrize("settings", [V2, V1, WITHOUT_SWAP], ids=["cgroup v2", "cgroup v1", "kernel without swap"])
 def test_a_process_is_killed_and_the_settings_are_restored(tmp_path: Path, settings: dict[str, str]) -> None:
-    fault, place = FAULTS["memory", "available"], mock.Mock()
+    fault, place = FAULTS["memory", "leader"], mock.Mock()
 
     def run(script: str) -> str:
         whole = f"{KERNEL}{fault.prelude(place.host)}\n{script}".replace("/sys/fs/", "").replace(FOLDER, ".")

@@ -24,9 +24,9 @@ def run_with(wait_ms: Callable[[int], int], seconds: int = 15) -> Run:
         took_ms = wait_ms(at_ms - 2000) if 0 <= at_ms - 2000 < 1000 * seconds else 3
         writes.append(Write(f"r/w/{at_ms}", at_ms, at_ms * MS, (at_ms + took_ms) * MS, Result.OK, at_ms))
         at_ms += took_ms + 20
-    fault = FaultRecord(1, "loss", "available", "h1", 2 * S, 2 * S, 26 * S, healed_ns=(10 + seconds) * S)
+    fault = FaultRecord(1, "loss", "leader", "h1", 2 * S, 2 * S, 26 * S, healed_ns=(10 + seconds) * S)
     record = replace(RECORD, faults=(fault,), windows=(WindowRecord(1, 1, 30 * S),))
-    plan = Plan(1, 30, (Step("loss", "available", 0.1, 0, seconds / 30),))
+    plan = Plan(1, 30, (Step("loss", "leader", 0.1, 0, seconds / 30),))
     return Run(Path(), plan, record, Histories((WriterHistory("writer-1", "w", writes, ended=True),)))
 
 

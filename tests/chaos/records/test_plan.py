@@ -2,7 +2,6 @@
 
 import json
 from collections import Counter
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -11,7 +10,9 @@ from click.testing import CliRunner
 from chaos.cli import cli
 from chaos.errors import CannotRun
 from chaos.records.plan import make_plan, make_rounds, read_plan
+from chaos.records.record import read_record
 from chaos.runner.preflight import read_budgets, read_faults
+from tests.chaos.factories import append
 
 
 def test_the_same_seed_makes_the_same_plan() -> None:
@@ -21,11 +22,11 @@ def test_the_same_seed_makes_the_same_plan() -> None:
 
 def test_twelve_windows_kill_the_leader_six_times_and_all_others_twice() -> None:
     targets = Counter(step.target for step in make_plan(3, 12, 30).steps)
-    assert targets == {"available": 6, "standby": 2, "slave": 2, "router": 2}
+    assert targets == {"leader": 6, "standby": 2, "slave": 2, "router": 2}
 
 
 def test_each_kind_runs_the_given_number_of_times_and_its_targets_take_turns() -> None:
-    faults = (("kill", "available"), ("kill", "router"), ("blackout", "available"))
+    faults = (("kill", "leader"), ("kill", "router"), ("blackout", "leader"))
     steps = make_rounds(4, 3, 8, faults).steps
     assert Counter((step.kind, step.target) for step in steps) == dict(zip(faults, (2, 1, 3), strict=True))
     assert all(
@@ -39,12 +40,6 @@ def test_a_plan_can_be_read_from_its_file_and_from_a_report(tmp_path: Path) -> N
     (tmp_path / "report.json").write_text(json.dumps({"verdict": "pass", "plan": json.loads(plan.to_json())}))
     assert read_plan(tmp_path / "plan.json") == plan
     assert read_plan(tmp_path / "report.json") == plan
-
-
-def test_a_plan_may_call_its_target_leader(tmp_path: Path) -> None:
-    plan = make_plan(5, 4, 2.5)
-    (tmp_path / "plan.json").write_text(plan.to_json().replace('"available"', '"leader"'))
-    assert read_plan(tmp_path / "plan.json") == plan
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
@@ -69,19 +64,23 @@ def test_an_invalid_plan_is_refused_in_one_sentence(tmp_path: Path, content: str
 
 
 @pytest.mark.parametrize(
-    ("plain", "stored"), [("drop-incoming", "deaf"), ("drop-outgoing", "mute"), ("throttle", "narrow")]
+    ("kind", "stored"), [("drop-incoming", "deaf"), ("drop-outgoing", "mute"), ("throttle", "narrow")]
 )
-def test_people_read_the_plain_name_of_a_fault_and_files_keep_the_other(
-    tmp_path: Path, plain: str, stored: str
-) -> None:
-    faults = read_faults(f"{plain}:leader")
-    assert faults == read_faults(f"{stored}:leader") == ((stored, "available"),)
-    assert read_budgets([f"{plain}=200"]) == read_budgets([f"{stored}=200"]) == {stored: 200}
-    plan = replace(make_plan(5, 1, 2.5, faults), budgets_ms={stored: 200})
-    assert str(plan.steps[0]) == f"{plain} of leader"
-    assert json.loads(plan.to_json())["steps"][0]["kind"] == stored
-    (tmp_path / "plan.json").write_text(plan.to_json().replace(stored, plain))
-    assert read_plan(tmp_path / "plan.json") == plan
-    listed = CliRunner().invoke(cli, ["faults"]).output.split()
-    assert plain in listed
-    assert stored not in listed
+def test_plans_and_records_of_0_9_0_open_with_the_names_of_the_options(tmp_path: Path, kind: str, stored: str) -> None:
+    step = {"kind": stored, "target": "available", "offset": 0.2, "choice": 0.5}
+    old = {"seed": 5, "window_seconds": 2.5, "steps": [step], "budgets_ms": {stored: 200}}
+    (tmp_path / "plan.json").write_text(json.dumps(old))
+    over = {"t": 9, "e": "traffic over", "load": "--writers 1 --readers 3"}
+    append(tmp_path / "run.jsonl", [{"t": 8, "e": "fault", "window": 1, "kind": stored, "target": "available"}, over])
+    plan, record = read_plan(tmp_path / "plan.json"), read_record(tmp_path)
+    found = [(one.kind, one.target) for one in (*plan.steps, *record.faults)]
+    assert found == [(kind, "leader")] * 2 == [*read_faults(f"{kind}:leader")] * 2
+    assert plan.budgets_ms == read_budgets([f"{kind}=200"]) == {kind: 200}
+    assert record.load == "--writers 1 --crowd 3"
+    assert kind in CliRunner().invoke(cli, ["faults"]).output.split()
+
+
+@pytest.mark.parametrize(("text", "choice"), [("kill:available", "leader"), ("deaf", "drop-incoming")])
+def test_an_unknown_name_of_a_fault_is_refused_with_the_choices(text: str, choice: str) -> None:
+    with pytest.raises(CannotRun, match=f"there is no fault '{text}'.*{choice}"):
+        read_faults(text)

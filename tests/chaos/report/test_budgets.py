@@ -77,9 +77,11 @@ def test_the_shown_value_is_the_smallest_budget_that_holds(
 
 
 def test_a_budget_that_cannot_be_exceeded_gets_a_warning_and_changes_no_verdict(tmp_path: Path) -> None:
-    found = reports(tmp_path, deaf=1, kill=0)
+    found = reports(tmp_path, **{"drop-incoming": 1}, kill=0)
     assert found.status == 0
     assert re.search(r"drop-incoming matches no fault.* kill is 0", found.report["warning"])
     assert found.report["warning"] in found.printed
     assert [(row[0], row[3]) for row in found.rows] == [("drop-incoming", "not checked"), ("kill", "no limit")]
-    assert [name for name, case in found.cases.items() if case.find("skipped") is not None] == ["budget of deaf"]
+    assert [name for name, case in found.cases.items() if case.find("skipped") is not None] == [
+        "budget of drop-incoming"
+    ]

@@ -67,7 +67,7 @@ def test_a_fault_without_effect_reads_like_no_fault_on_a_noisy_machine(tmp_path:
 
 @pytest.mark.usefixtures("empty_picture")
 def test_page_and_json_have_the_same_figures_and_the_median_of_two_is_their_mean(tmp_path: Path) -> None:
-    report = report_of(tmp_path, targets=["available"] * 2)
+    report = report_of(tmp_path, targets=["leader"] * 2)
     first, second = (fault["probe_ms"]["writes"] for fault in report["faults"])
     assert (first, second) == (50, 54)
     assert report["downtime"]["kill of leader"]["downtime_ms"]["writes"] == {"median": 52, "max": 54, "samples": 2}
@@ -80,7 +80,7 @@ def test_page_and_json_have_the_same_figures_and_the_median_of_two_is_their_mean
 @pytest.mark.parametrize("client", ["probe-1", "writer-1", "course-2", "follower-1"])
 @pytest.mark.usefixtures("empty_picture")
 def test_a_window_in_which_a_history_ends_has_no_figures(tmp_path: Path, client: str) -> None:
-    simulate(tmp_path, ["available", "slave"])
+    simulate(tmp_path, ["leader", "slave"])
     cut(tmp_path / f"history/{client}.jsonl", WINDOW_NS + SIGNAL_NS + 10 * MS)
     run = build(tmp_path)
     assert list(run.rows) == ["kill of leader", "no fault", "baseline"]
@@ -124,7 +124,7 @@ def test_shams_as_slow_as_kills_are_too_busy_and_the_advice_fits_the_run(
 
 def cost_of_checks(folder: Path, windows: int) -> tuple[int, int]:
     """Return the Python calls and the peak memory of a report. Unlike time, they do not depend on the machine."""
-    simulate(folder, ["available"] * windows)
+    simulate(folder, ["leader"] * windows)
     calls = 0
 
     def count(*_: object) -> None:

@@ -37,7 +37,7 @@ def test_four_values_are_too_few_to_compare() -> None:
     assert difference(waits(1, count=4), waits(2, 9)).change is Trend.TOO_FEW
 
 
-def report(path: Path, factor: float, verdict: str = "pass", target: str = "available", kills: int = 12) -> str:
+def report(path: Path, factor: float, verdict: str = "pass", target: str = "leader", kills: int = 12) -> str:
     faults = [
         {
             "kind": "kill",

@@ -49,7 +49,7 @@ class Raw:
 def run(tmp_path_factory: pytest.TempPathFactory) -> tuple[Raw, str]:
     """Kill the leader twice, and then the router. Return the records, and what the runner has printed."""
     folder = tmp_path_factory.mktemp("first-screen") / "run"
-    steps = [{"kind": "kill", "target": t, "offset": 0.5, "choice": 0.0} for t in ("available", "available", "router")]
+    steps = [{"kind": "kill", "target": t, "offset": 0.5, "choice": 0.0} for t in ("leader", "leader", "router")]
     with pytest.MonkeyPatch.context() as patch:
         if os.getuid() == 0:
             patch.setattr(running, "USER_ID", _NAMELESS)

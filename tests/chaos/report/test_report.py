@@ -32,7 +32,7 @@ def test_report_json_has_the_fields_that_programs_need(reported: Path) -> None:
     assert (report["acknowledged"], report["lost"], report["duplicated"]) == (800, 0, 0)
     first = report["faults"][0]
     assert {key: first[key] for key in ("kind", "target", "host", "at_seconds")} == {
-        "kind": "kill", "target": "available", "host": "h1", "at_seconds": 0.3,
+        "kind": "kill", "target": "leader", "host": "h1", "at_seconds": 0.3,
     }  # fmt: skip
     assert first["downtime_ms"] == {"writes": 5.0, "timeline": 5.0, "reads": 0, "arrivals": 0}
     assert first["proof"]["after"] == {"pid": 4, "incarnation": 3, "term": 4}

@@ -63,5 +63,5 @@ def test_a_wait_over_the_budget_of_the_fault_is_too_long(folder: Path) -> None:
 
 
 def test_a_fault_that_was_not_injected_causes_no_wait(healthy: Path) -> None:
-    nothing = FaultRecord(1, "kill", "available", problem="no master leads")
+    nothing = FaultRecord(1, "kill", "leader", problem="no master leads")
     assert EarlyStop(healthy, {"kill": 100}).why_stop(nothing) == ""

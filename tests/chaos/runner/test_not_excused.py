@@ -82,7 +82,7 @@ def roll(service: LocalCluster, folder: Path, script: str, recover_seconds: floa
     playbook = folder / "ansible-playbook"
     playbook.write_text(f"#!/bin/sh -e\n{script}\necho '[ERROR]: a task failed'\nexit 2\n")
     playbook.chmod(0o755)
-    plan = Plan(1, 0.0, (Step("rolling", "available", 0, 0),))
+    plan = Plan(1, 0.0, (Step("rolling", "leader", 0, 0),))
     with (
         pytest.MonkeyPatch.context() as patch,
         closing(RunRecorder(folder)) as recorder,
