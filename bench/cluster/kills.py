@@ -61,7 +61,7 @@ def kill_leader(session: BenchContext) -> None:
     add("sham_downtime", Client.WRITES, (fault.sham_ms for fault in faults))
     for name, client in (("write", Client.WRITES), ("timeline", Client.TIMELINE)):
         add(f"leader_kill_{name}_downtime", client, (fault.downtime_ms for fault in faults), "baseline_kill_downtime")
-        add(f"leader_kill_{name}_gap", client, (fault.gaps_ms for fault in kills.old_measures), "baseline_kill")
+        add(f"leader_kill_{name}_gap", client, (fault.gaps_ms for fault in faults), "baseline_kill")
 
 
 def restart_to_serving(session: BenchContext) -> None:

@@ -24,7 +24,6 @@ from chaos.checks.posts import check_posts, stale_pages
 from chaos.checks.timelines import Finding
 from chaos.measures.budgets import Budget, judge_budgets
 from chaos.measures.costs import CheckedFault, Waits, measure
-from chaos.measures.old_measures import old_measures
 from chaos.measures.waits import Client
 from chaos.records.counts import counted
 from chaos.records.history import Histories
@@ -81,7 +80,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
         *(crash.sentence for crash in crashed),
     )
     waits_ms = {checked.fault.window: checked.waits.longest_ms.get(Client.WRITES, 0) for checked in faults}
-    budgets = judge_budgets(plan, old_measures(faults, seen, record.began_ns))
+    budgets = judge_budgets(plan, faults)
     slow = [problem for budget in budgets for problem in budget.problems]
     missing = coverage_gaps(plan, record, seen, posts, waits_ms)
     word = Word.FAIL if failures else Word.TOO_SLOW if slow else Word.NO_VERDICT if missing else Word.PASS

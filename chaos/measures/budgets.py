@@ -1,6 +1,6 @@
 """Judges the budgets of a run.
 
-A budget limits the *net gap* of every fault of one kind. That is the longest gap (old_measures.py) of any Python
+A budget limits the *net gap* of every fault of one kind. That is the longest gap (gaps.py) of any Python
 client, or the longest wait of a login or of the crowd, from the fault until the cluster is healthy, minus the longest
 wait of the baseline's client in that time. Users' budgets depend on this meaning, so do not change it.
 """
@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 
-from chaos.measures.old_measures import OldMeasures
+from chaos.measures.costs import CheckedFault
 from chaos.measures.waits import Client
 from chaos.records.plan import Plan
 from chaos.records.record import FaultRecord
@@ -68,23 +68,22 @@ class Budget:
         return BudgetResult.EXCEEDED if self.problems else BudgetResult.HELD
 
 
-def judge_budgets(plan: Plan, faults: Iterable[OldMeasures]) -> tuple[Budget, ...]:
+def judge_budgets(plan: Plan, faults: Iterable[CheckedFault]) -> tuple[Budget, ...]:
     """Return the budgets of the plan, and then one without a limit for each other kind of fault that was measured."""
     gaps: dict[str, list[NetGap]] = {kind: [] for kind in plan.budgets_ms}
-    for old in faults:
-        if gap := net_gap(old):
+    for checked in faults:
+        if gap := net_gap(checked):
             gaps.setdefault(gap.fault.kind, []).append(gap)
     return tuple(Budget(kind, plan.budgets_ms.get(kind, 0), tuple(of_kind)) for kind, of_kind in gaps.items())
 
 
-def net_gap(old: OldMeasures) -> NetGap | None:
+def net_gap(checked: CheckedFault) -> NetGap | None:
     """Return None if the records of this fault are incomplete."""
-    if not old.checked.is_measured:
+    if not checked.is_measured:
         return None
-    fault, crowd = old.checked.fault, old.checked.waits.crowd_ms
-    of_library_ms = [ms for client, ms in old.gaps_ms.items() if client is not Client.COURSE]
-    gap_ms = max((*of_library_ms, crowd.last if crowd else 0))
-    return NetGap(fault, max(0, gap_ms - fault.baseline_wait_ms))
+    login_ms, crowd = checked.waits.longest_ms.get(Client.ARRIVALS, 0), checked.waits.crowd_ms
+    gap_ms = max(*checked.gaps_ms.values(), login_ms, crowd.last if crowd else 0)
+    return NetGap(checked.fault, max(0, gap_ms - checked.fault.baseline_wait_ms))
 
 
 def budget_warnings(plan: Plan) -> Iterator[str]:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from chaos.measures.crowd import CrowdWait, CrowdWaits
 from chaos.measures.downtime import NEVER, downtime_ms, longest_between_ms, longest_ms
+from chaos.measures.gaps import Successes, gaps_ms
 from chaos.measures.phases import Election, Steps, elections, steps
 from chaos.measures.recovery import Recovery, recoveries
 from chaos.measures.waits import ByClient, Client, Excerpt, Excerpts
@@ -33,6 +34,7 @@ class CheckedFault:
     waits: Waits = field(default_factory=Waits)  # until the cluster was healthy
     downtime_ms: ByClient = field(default_factory=dict)  # only of a kill, in a run with a probe
     sham_ms: ByClient = field(default_factory=dict)  # the downtime after signal 0
+    gaps_ms: ByClient = field(default_factory=dict)  # the longest ones, see gaps.py
     recovery: Mapping[Client, Recovery] = field(default_factory=dict)  # only of a fault that lasts until it is undone
     is_on_router_host: bool = False
     in_flight: int = 0  # posts at the instant of the signal
@@ -85,6 +87,7 @@ class _Meter:
     def __init__(self, plan: Plan, record: RunRecord, seen: Histories) -> None:
         self._plan, self._elections = plan, elections(record.journal)
         self._excerpts, self._crowd = Excerpts(seen), CrowdWaits(seen)
+        self._successes = Successes(seen)
         self._course_ends_ns = sorted(one.ended_ns for client in seen.courses for one in client.timelines)
         self._router_host = next(iter(record.router_hosts.values()), "")
 
@@ -116,6 +119,7 @@ class _Meter:
             ),
             downtime_ms=downtimes_ms(fault.at_ns) if fault.is_instant else {},
             sham_ms=downtimes_ms(fault.sham_ns) if fault.sham_ns else {},
+            gaps_ms=gaps_ms(self._successes.between(healthy_ns, end_ns), asked_ns, end_ns),
             recovery=self._recoveries(fault, excerpt, window) if fault.healed_ns else {},
             is_on_router_host=fault.host == self._router_host and not fault.others,
             in_flight=excerpt.in_flight(fault.at_ns),

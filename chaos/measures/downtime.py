@@ -77,14 +77,6 @@ def usual_ms(waits: Iterable[Wait], begin_ns: int, end_ns: int) -> float | None:
 
 
 def longest_ns(successes: Sequence[int], begin_ns: int, end_ns: int, *, within: Sequence[int] | None = None) -> int:
-    """Return the length of the `longest_span`."""
-    begin, end = longest_span(successes, begin_ns, end_ns, within=within)
-    return end - begin
-
-
-def longest_span(
-    successes: Sequence[int], begin_ns: int, end_ns: int, *, within: Sequence[int] | None = None
-) -> tuple[int, int]:
     """Return the longest span between neighbours in `successes` that overlaps the time from `begin_ns` to `end_ns`.
 
     Without a success before `begin_ns`, the first span begins there. Without one after `end_ns`, the last span ends
@@ -100,4 +92,4 @@ def longest_span(
     spans: Iterator[tuple[int, int]] = pairwise(points)
     if within is not None:
         spans = ((a, b) for a, b in spans if bisect_left(within, b) > bisect_right(within, a))
-    return max(spans, key=lambda span: span[1] - span[0], default=(begin_ns, begin_ns))
+    return max((b - a for a, b in spans), default=0)

@@ -139,8 +139,7 @@ class RunRecord:
     load: str = ""  # the options that repeat it
     cores: int = 0  # of the runner's machine; 0: not recorded
     idle_cores: float = 0.0  # on average during the windows
-    baseline_kills_ms: tuple[float, ...] = ()  # the longest gap of the baseline's client after each kill of its server
-    baseline_downtimes_ms: tuple[float, ...] = ()  # its downtime after these kills
+    baseline_downtimes_ms: tuple[float, ...] = ()  # of the baseline's client, after each kill of its server
     faults: tuple[FaultRecord, ...] = ()
     windows: tuple[WindowRecord, ...] = ()
     left_out: tuple[str, ...] = ()  # faults that the hosts do not support, with reasons
@@ -187,7 +186,6 @@ def read_record(folder: Path) -> RunRecord:
         "masters": started.get("masters", "").split(),
         "router_hosts": dict(word.split("=") for word in started.get("doors", "").split()),
         "clients": [line["name"] for line in events["client"]],
-        "baseline_kills_ms": [line["ms"] for line in events["floor"]],
         "baseline_downtimes_ms": [line["downtime_ms"] for line in events["floor"] if "downtime_ms" in line],
         "faults": [_fault_fields(line) for line in faults.values()],
         "windows": [WindowRecord(end["number"], begins_ns[end["number"]], end["t"]) for end in events["window over"]],

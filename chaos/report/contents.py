@@ -21,7 +21,6 @@ from chaos.checks.verdict import Verdict, check_run
 from chaos.measures.budgets import budget_warnings
 from chaos.measures.costs import CheckedFault
 from chaos.measures.downtime import NEVER, NS_PER_MS
-from chaos.measures.old_measures import OldMeasures, old_measures
 from chaos.measures.percentiles import Summary, summarise_many
 from chaos.measures.waits import ByClient, Client, deliveries
 from chaos.records.counts import counted
@@ -60,11 +59,6 @@ class Run:
     def rows(self) -> dict[str, Row]:
         """The figures for each kind of fault, for the time without faults, and for the baseline."""
         return rows(self.measured, self.verdict.between_faults, self.record.baseline_downtimes_ms)
-
-    @cached_property
-    def old_measures(self) -> list[OldMeasures]:
-        """The measures that report.json keeps for existing programs."""
-        return list(old_measures(self.verdict.faults, self.seen, self.record.began_ns))
 
     @cached_property
     def visible(self) -> Summary | None:

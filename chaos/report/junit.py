@@ -13,13 +13,13 @@ from chaos.report.tables import budget_line
 def write_junit(run: Run) -> None:
     """Write junit.xml. A run without a verdict is an error, not a failure."""
     verdict, suite = run.verdict, TestSuite("chaos")
-    for measures in run.old_measures:
-        fault = measures.checked.fault
+    for checked in verdict.faults:
+        fault = checked.fault
         case = TestCase(f"window {fault.window}: {fault.label} on {fault.host}", "chaos.faults")
-        case.time = measures.gaps_ms.get(Client.WRITES, 0) / 1000
+        case.time = checked.gaps_ms.get(Client.WRITES, 0) / 1000
         if fault.problem:
             case.result = [Failure(fault.problem)]
-        elif not measures.checked.is_measured:
+        elif not checked.is_measured:
             case.result = [Skipped("its records are incomplete")]
         suite.add_testcase(case)
     for check in checks(run):

@@ -6,7 +6,7 @@ It ends a run early that has lost a post or exceeded a budget. The verdict comes
 from collections.abc import Container, Mapping
 from pathlib import Path
 
-from chaos.measures.old_measures import gaps_ms
+from chaos.measures.gaps import gaps_ms
 from chaos.measures.waits import Client
 from chaos.records.history import Result, history_files
 from chaos.records.lines import HistoryLine, Tail

@@ -85,7 +85,7 @@ class FaultWindow:
         has_time = time.monotonic() + KILL_SECONDS < begin + seconds
         if not self.baseline.kills or (has_time and self.baseline.kills < _BASELINE_KILLS):
             killed = self.baseline.kill()
-            self.recorder.write("floor", ms=killed.gap_ms, downtime_ms=killed.downtime_ms)
+            self.recorder.write("floor", downtime_ms=killed.downtime_ms)
         self.watch.sleep(begin + seconds - time.monotonic())
         if not fault.problem:
             self._wait_for_activity(recorded_ns, fault)

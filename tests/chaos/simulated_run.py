@@ -72,7 +72,7 @@ def simulate(
             write("run", at_ns + 1, "window", number=n + 1)
             write("run", at_ns + HEALTHY_NS, "fault", **fault, **{key: at_ns + ns for key, ns in times.items()})
             write("run", at_ns + WINDOW_NS, "window over", number=n + 1)
-        write("run", end_ns, "floor", ms=12.0, downtime_ms=7.0)
+        write("run", end_ns, "floor", downtime_ms=7.0)
         write("run", end_ns, "traffic over", load=load, cores=2, idle_cores=idle_cores)
         write("run", end_ns, "reread", host="h1")
         write("run", end_ns, "digest", host="h1", applied_index=9, sha256="abc")

@@ -123,8 +123,7 @@ def test_all_reports_show_the_waits_of_the_crowd(tmp_path: Path) -> None:
     report = json.loads((folder / "report.json").read_text())
     assert report["faults"][0]["crowd_ms"] == {"median": 4, "last": 500}
     assert [report["crowd"][key] for key in ("clients", "acknowledged", "received")] == [10, 4, 40]
-    assert (report["crowd"]["readers"], report["crowd"]["calm_ms"]) == (10, report["crowd"]["wait_before_ms"])
-    assert report["crowd"]["downtime_ms"]["kill leader"]["last"]["max"] == 500
+    assert report["downtime"]["kill of leader"]["crowd_ms"]["last"]["max"] == 500
 
 
 def test_a_stored_run_may_call_the_histories_of_its_crowd_readers(tmp_path: Path) -> None:

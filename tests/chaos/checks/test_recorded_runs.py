@@ -12,6 +12,8 @@ from click.testing import CliRunner
 
 from chaos.checks.verdict import Verdict, Word, check_run
 from chaos.cli import cli
+from chaos.errors import CannotRun
+from chaos.faults import FAULTS
 from chaos.records.history import RECEIPT, read_histories, receipts_file
 from chaos.records.plan import read_plan
 from chaos.records.record import read_record
@@ -26,7 +28,7 @@ _Item = TypeVar("_Item")
 
 def check(folder: Path) -> Verdict:
     """Return the verdict without the measures, which take most of the time."""
-    with patch.multiple("chaos.checks.verdict", measure=lambda *_: ((), ()), old_measures=lambda *_: ()):
+    with patch("chaos.checks.verdict.measure", return_value=((), ())):
         return check_run(read_plan(folder / "plan.json"), read_record(folder), read_histories(folder))
 
 
@@ -113,9 +115,11 @@ def test_a_run_of_an_earlier_release_is_reported_and_compared(tmp_path: Path, re
     old, new = unpack(release, tmp_path / "old"), unpack(release, tmp_path / "new")
     assert CliRunner().invoke(cli, ["report", str(new)]).exit_code == 0
     before, after = (json.loads((folder / "report.json").read_text()) for folder in (old, new))
-    for key in ("verdict", "reasons", "acknowledged", "findings", "receivers", "downtime_ms"):
+    for key in ("verdict", "reasons", "acknowledged", "findings", "receivers"):
         assert after[key] == before[key], key
-    assert [fault["course_ms"] for fault in after["faults"]] == [fault["course_ms"] for fault in before["faults"]]
+    for was, now in zip(before["faults"], after["faults"], strict=True):
+        gap_ms = max(*was["downtime_ms"].values(), was["crowd_ms"]["last"])  # version 2 has the gaps in this key
+        assert now["net_gap_ms"] == pytest.approx(max(0, gap_ms - was["bare_ms"]), abs=1)
     names = [check["name"] for check in before["checks"]]
     assert [check["name"] for check in after["checks"]] == [*names, "no page is stale"]
     changed = [check for check in after["checks"] if check not in before["checks"]]
@@ -124,7 +128,14 @@ def test_a_run_of_an_earlier_release_is_reported_and_compared(tmp_path: Path, re
         ("every target recovers, and no other process fails", "", ""),
         ("a page has every post that was acknowledged before it", "", ""),
     ]
-    assert after.keys() >= before.keys()
-    compared = CliRunner().invoke(cli, ["compare", str(old / "report.json"), str(new / "report.json")])
+    assert {fault["target"] for fault in after["faults"]} == {"leader", "router", "slave"}
+    plan = read_plan(old / "report.json")
+    assert plan == read_plan(old / "plan.json") == read_plan(new / "report.json")
+    assert {(step.kind, step.target) for step in plan.steps} <= FAULTS.keys()
+    refusal = CliRunner().invoke(cli, ["compare", str(old), str(new)]).exception
+    assert isinstance(refusal, CannotRun)
+    assert f"`sns-chaos report {old}`" in str(refusal)
+    assert CliRunner().invoke(cli, ["report", str(old)]).exit_code == 0
+    compared = CliRunner().invoke(cli, ["compare", str(old), str(new)])
     assert compared.exit_code == 0, compared.output
     assert "router" in compared.output

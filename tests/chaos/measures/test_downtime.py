@@ -8,9 +8,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from chaos.checks.coverage import by_window
-from chaos.measures.costs import measure
+from chaos.measures.budgets import net_gap
+from chaos.measures.costs import CheckedFault, measure
 from chaos.measures.downtime import NEVER, Wait, downtime_ms, longest_between_ms, longest_ns
-from chaos.measures.old_measures import OldMeasures, added_downtime_ms, old_measures
 from chaos.measures.percentiles import Summary, summarise, summarise_many
 from chaos.measures.waits import ByClient, Client, acknowledgements
 from chaos.records.history import CourseHistory, CourseTimeline, Histories, ReceiverHistory, Result, VisitorHistory
@@ -19,13 +19,17 @@ from chaos.records.streams import Slices
 from tests.chaos.factories import MS, PLAN, RECEIVERS, RECORD, SEEN, WRITERS, silent, spoil_writer, with_deliveries
 
 
-def measured(record: RunRecord, seen: Histories) -> list[OldMeasures]:
-    return list(old_measures(measure(PLAN, record, seen, {})[0], seen, record.began_ns))
+def measured(record: RunRecord, seen: Histories) -> tuple[CheckedFault, ...]:
+    return measure(PLAN, record, seen, {})[0]
+
+
+def fault_between(begin_ms: int, end_ms: int, **clients: object) -> CheckedFault:
+    fault = dataclasses.replace(RECORD.faults[0], asked_ns=begin_ms * MS, recovered_ns=end_ms * MS)
+    return measured(dataclasses.replace(RECORD, faults=(fault,)), Histories(**clients))[0]
 
 
 def gaps_ms(begin_ms: int, end_ms: int, **clients: object) -> ByClient:
-    fault = dataclasses.replace(RECORD.faults[0], asked_ns=begin_ms * MS, recovered_ns=end_ms * MS)
-    return measured(dataclasses.replace(RECORD, faults=(fault,)), Histories(**clients))[0].gaps_ms
+    return fault_between(begin_ms, end_ms, **clients).gaps_ms
 
 
 def waits(*spans_ms: tuple[int, int]) -> list[Wait]:
@@ -39,18 +43,6 @@ def test_the_downtime_ends_with_the_first_post_that_was_sent_after_the_signal() 
     assert downtime_ms(posts, 9 * MS, error_ns=2 * MS) == 31, "the post at 10 ms may have come before the signal"
     assert downtime_ms(posts, 42 * MS) is None
     assert downtime_ms([Wait(50, NEVER)], 42) is None
-
-
-def test_the_long_waits_of_a_lasting_fault_add_up_and_overlap_only_once() -> None:
-    before = waits((0, 2), (3, 5), (6, 8))
-    during = waits((11, 13), (14, 114), (115, 118), (119, 219), (150, 229), (400, 900))
-    assert added_downtime_ms(before + during, 10 * MS, 0, 300 * MS) == 3 + 100 + 110
-    assert added_downtime_ms([*before, *during[:1], Wait(14 * MS, NEVER)], 10 * MS, 0, 300 * MS) is None
-
-
-def test_a_follower_is_down_while_its_author_waits_for_a_post_that_has_arrived() -> None:
-    follower, author = waits((0, 2), (11, 13), (14, 16), (7001, 7003)), waits((0, 2), (11, 13), (14, 7000))
-    assert added_downtime_ms(follower, 10 * MS, 0, 8000 * MS, author) == 3 + 6986
 
 
 def test_the_time_between_faults_has_no_wait_that_either_has_caused() -> None:
@@ -67,20 +59,8 @@ def test_a_failed_post_waits_for_the_next_acknowledgement() -> None:
 def test_slow_posts_count_even_if_their_answers_come_steadily() -> None:
     late = (dataclasses.replace(write, answered_ns=write.invoked_ns + 250 * MS) for write in WRITERS[0].writes)
     seen = Histories((dataclasses.replace(WRITERS[0], writes=tuple(late)),))
-    old = measured(RECORD, seen)[0]
-    assert (old.gaps_ms[Client.WRITES], old.longest_ms[Client.WRITES]) == (5, 250)
-
-
-def test_the_control_is_as_long_as_the_recovery_and_has_no_fault() -> None:
-    first = dataclasses.replace(RECORD.faults[0], recovered_ns=400 * MS)
-    second = dataclasses.replace(RECORD.faults[1], recovered_ns=1500 * MS)
-    writer = WRITERS[0]
-    for sent_ms, wait_ms in ((900, 90), (1150, 30), (1295, 100)):
-        writer = spoil_writer(writer, sent_ms // 5, answered_ns=(sent_ms + wait_ms) * MS)
-    seen = Histories((writer,))
-    _, old = measured(dataclasses.replace(RECORD, faults=(first, second)), seen)
-    assert (old.control_ms[Client.WRITES], old.longest_ms[Client.WRITES]) == (30, 100)
-    assert [old.control_ms for old in measured(RECORD, SEEN)] == [{}, {}], "the faults are too close"
+    checked = measured(RECORD, seen)[0]
+    assert (checked.gaps_ms[Client.WRITES], checked.waits.longest_ms[Client.WRITES]) == (5, 250)
 
 
 @given(st.lists(st.integers(0, 1000), max_size=50), st.lists(st.tuples(st.integers(0, 900), st.integers(1, 200))))
@@ -143,33 +123,32 @@ def test_reads_and_new_clients_are_down_until_they_get_an_answer() -> None:
     arrivals = ((100 * MS, 120 * MS), (280 * MS, 330 * MS), (950 * MS, 0))
     visitor = VisitorHistory("visitor-1", (290 * MS, 310 * MS, 990 * MS), arrivals, ended=True)
     assert gaps_ms(300, 320, visitors=(visitor,))[Client.READS] == pytest.approx(680)
-    assert gaps_ms(300, 900, visitors=(visitor,))[Client.ARRIVALS] == pytest.approx(50)
-    assert gaps_ms(300, 1050, visitors=(visitor,))[Client.ARRIVALS] == pytest.approx(100)
+    arriving = dataclasses.replace(visitor, reads_ns=range(0, 2000 * MS, 10 * MS))
+    assert net_gap(fault_between(300, 900, visitors=(arriving,))).ms == pytest.approx(50)
+    assert net_gap(fault_between(300, 1050, visitors=(arriving,))).ms == pytest.approx(100)
 
 
 @pytest.mark.parametrize(
     ("ended_ms", "disconnected"), [(0, False), (100, False), (310, True), (950, True), (1500, False)]
 )
-def test_course_downtime_is_the_gap_at_the_follower_and_notes_an_ended_timeline(
-    ended_ms: int, disconnected: bool
-) -> None:
+def test_course_clients_wait_at_the_follower_and_note_an_ended_timeline(ended_ms: int, disconnected: bool) -> None:
     typed_ns = [(n, n * 20 * MS) for n in range(100)]
     author = CourseHistory("course-1", "a", (CourseTimeline("h1:3010", (), ended_ms * MS),), True, typed_ns)
     received_ns = [(n, n * 20 * MS) for n in range(100) if not 15 < n < 25]
     follower = CourseHistory("course-2", "b", (), ended=True, follows="a", received_ns=received_ns)
     other = CourseHistory("course-3", "c", (CourseTimeline("h1:3010", (), ended_ms * MS),), ended=True)
-    old = measured(RECORD, Histories(courses=(author, follower, other)))[0]
-    assert (old.gaps_ms[Client.COURSE], old.checked.waits.disconnected) == (200, disconnected)
-    assert (Client.COURSE in old.longest_ms) != disconnected
-    assert old.checked.waits.longest_ms[Client.COURSE] == 180, "the page has the time beside the disconnection"
-    old = measured(RECORD, Histories(courses=(other,)))[0]
-    assert (old.gaps_ms, old.checked.waits.disconnected) == ({}, disconnected), "every course client counts"
+    checked = measured(RECORD, Histories(courses=(author, follower, other)))[0]
+    assert checked.waits.disconnected == disconnected
+    assert not checked.gaps_ms, "no budget limits course clients"
+    assert checked.waits.longest_ms[Client.COURSE] == 180, "the page has the time beside the disconnection"
+    checked = measured(RECORD, Histories(courses=(other,)))[0]
+    assert (checked.waits.longest_ms, checked.waits.disconnected) == ({}, disconnected), "every course client counts"
 
 
 def test_the_longest_wait_leaves_out_the_pauses_of_a_client() -> None:
     visitor = VisitorHistory("visitor-1", [ms * MS for ms in (250, 302, 372, *range(424, 2000, 52))], (), ended=True)
-    old = measured(RECORD, Histories(WRITERS, visitors=(visitor,)))[0]
-    assert old.longest_ms == {Client.WRITES: 1, Client.READS: 20}
+    checked = measured(RECORD, Histories(WRITERS, visitors=(visitor,)))[0]
+    assert checked.waits.longest_ms == {Client.WRITES: 1, Client.READS: 20}
 
 
 def test_fresh_reads_have_no_downtime() -> None:
@@ -184,8 +163,3 @@ def test_percentiles_are_measured_values() -> None:
     assert summarise([3.0, 1.0, 2.0]) == Summary(3, 1.0, 2.0, 3.0, 3.0)
     assert summarise([float(n) for n in range(1, 201)]) == Summary(200, 1.0, 100.0, 198.0, 200.0)
     assert summarise_many(n + 0.25 for n in range(1, 201)) == Summary(200, 1.25, 100.0, 198.0, 200.25)
-
-
-def test_the_wait_before_the_fault_leaves_out_later_pauses() -> None:
-    writers = (silent(WRITERS[0], 101, 151), silent(WRITERS[1], 299, 901))
-    assert measured(RECORD, Histories(writers))[0].gap_before_ms == pytest.approx(50)

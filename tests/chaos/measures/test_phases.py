@@ -8,12 +8,10 @@ import pytest
 from msgspec import structs
 
 from chaos.measures.downtime import Wait
-from chaos.measures.old_measures import Phases, phases
 from chaos.measures.phases import Steps, elections, steps
-from chaos.records.history import WriterHistory
 from chaos.records.journal import JournalEntry, read_journal
 from chaos.runner.journals import fetch_journals
-from tests.chaos.factories import MS, WRITERS, silent
+from tests.chaos.factories import MS
 from tests.chaos.fake_hosts import HOSTS, FakeHosts
 from tinysns.domain.events import Elected, Ended, Event
 
@@ -23,25 +21,16 @@ HOUR_NS = 3600 * 10**9
 ELECTED = Elected(leader="h3", term=6, at=1.0, here=True, lost="h2", lost_term=5, lost_ms=6.0)
 
 
-def answers_ns(*writers: WriterHistory) -> list[list[int]]:
-    return [[write.answered_ns for write in writer.writes] for writer in writers]
-
-
-def test_a_wait_for_a_new_leader_has_four_phases() -> None:
-    writers = answers_ns(silent(WRITERS[0], 300, 331), silent(WRITERS[1], 300, 316))
+def test_a_wait_for_a_new_leader_has_three_steps() -> None:
     another = structs.replace(ELECTED, here=False, lost_ms=7.5)
     found = elections([JournalEntry(308 * MS, "h3", "", ELECTED), JournalEntry(309 * MS, "h4", "", another)])
-    assert phases(found, writers, 300 * MS, 900 * MS) == Phases(5.5, 12.0, 20.0, 35.0)
-    assert phases(elections([JournalEntry(800 * MS, "h3", "", ELECTED)]), writers, 300 * MS, 900 * MS) is None
     probe = [Wait(299 * MS, 312 * MS), Wait(313 * MS, 316 * MS)]
     assert steps(found[0], probe, 300 * MS, 300 * MS) == Steps(1.5, 8.0, 16.0)
 
 
 @pytest.mark.parametrize("event", [None, Ended(kind="master", pid=7), structs.replace(ELECTED, here=False)])
-def test_a_wait_without_a_new_leader_has_no_phases(event: Event | None) -> None:
-    assert (
-        phases(elections([JournalEntry(308 * MS, "h3", "", event)]), answers_ns(*WRITERS), 300 * MS, 900 * MS) is None
-    )
+def test_other_events_are_no_election(event: Event | None) -> None:
+    assert elections([JournalEntry(308 * MS, "h3", "", event)]) == []
 
 
 def test_an_election_counts_if_its_winner_was_killed_before_it_logged() -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.measures.bootstrap import interval
+from chaos.measures.bootstrap import difference
 from chaos.records.load import LIGHTEST
 from chaos.report import build
 from chaos.report.summary import summary
@@ -35,7 +35,7 @@ def test_a_stall_of_50_ms_is_the_downtime_of_every_client(tmp_path: Path) -> Non
     report = report_of(tmp_path)
     assert (report["verdict"], report["warning"]) == ("pass", "")
     (fault,) = report["faults"]
-    assert fault["probe_ms"] == pytest.approx({"writes": 52, "course": 53, "timeline": 53}, abs=2)
+    assert fault["downtime_ms"] == pytest.approx({"writes": 52, "course": 53, "timeline": 53}, abs=2)
     assert fault["sham_ms"] == pytest.approx({"writes": 5, "course": 6, "timeline": 6}, abs=2)
 
 
@@ -43,8 +43,8 @@ def test_a_stall_of_50_ms_is_the_downtime_of_every_client(tmp_path: Path) -> Non
 def test_a_stall_one_second_after_the_kill_is_in_the_summary(tmp_path: Path) -> None:
     report = report_of(tmp_path, stalls=[(SIGNAL_NS, 50 * MS), (SIGNAL_NS + S, 300 * MS)])
     (fault,) = report["faults"]
-    assert fault["probe_ms"]["writes"] < 60
-    assert 280 <= fault["longest_ms"]["writes"] <= 303
+    assert fault["downtime_ms"]["writes"] < 60
+    assert 280 <= fault["longest_wait_ms"]["writes"] <= 303
     assert re.fullmatch(r".* from kill of leader, one .* took (29\d|30\d) ms.", report["summary"][-1])
 
 
@@ -68,7 +68,7 @@ def test_a_fault_without_effect_reads_like_no_fault_on_a_noisy_machine(tmp_path:
 @pytest.mark.usefixtures("empty_picture")
 def test_page_and_json_have_the_same_figures_and_the_median_of_two_is_their_mean(tmp_path: Path) -> None:
     report = report_of(tmp_path, targets=["leader"] * 2)
-    first, second = (fault["probe_ms"]["writes"] for fault in report["faults"])
+    first, second = (fault["downtime_ms"]["writes"] for fault in report["faults"])
     assert (first, second) == (50, 54)
     assert report["downtime"]["kill of leader"]["downtime_ms"]["writes"] == {"median": 52, "max": 54, "samples": 2}
     assert report["summary"][1:] == ["After a kill of the leader, writers waited 52 ms (median of 2)."]
@@ -85,7 +85,7 @@ def test_a_window_in_which_a_history_ends_has_no_figures(tmp_path: Path, client:
     run = build(tmp_path)
     assert list(run.rows) == ["kill of leader", "no fault", "baseline"]
     assert summary(run)[2:] == ["The records of window 2 are incomplete, so they give no figures."]
-    assert json.loads((tmp_path / "report.json").read_text())["faults"][1]["longest_ms"] == {}
+    assert json.loads((tmp_path / "report.json").read_text())["faults"][1]["longest_wait_ms"] == {}
 
 
 @pytest.mark.usefixtures("empty_picture")
@@ -151,10 +151,12 @@ def test_ten_times_the_length_takes_ten_times_the_work_and_little_more_memory(tm
     assert long_bytes <= 1.5 * short_bytes
 
 
-def test_the_interval_for_the_faults_of_a_day_needs_little_memory() -> None:
+def test_comparing_the_faults_of_a_day_needs_little_memory() -> None:
     tracemalloc.start()
     try:
-        assert interval([float(n % 100) for n in range(2880)]) == pytest.approx((48, 51), abs=1)
+        values = [float(n % 100) for n in range(2880)]
+        found = difference(values, values)
+        assert (found.low, found.high) == pytest.approx((1, 1), abs=0.1)
         assert tracemalloc.get_traced_memory()[1] < 20 * 2**20
     finally:
         tracemalloc.stop()

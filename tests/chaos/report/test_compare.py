@@ -44,8 +44,11 @@ def report(path: Path, factor: float, verdict: str = "pass", target: str = "lead
             "target": target,
             "downtime_ms": {"writes": write, "timeline": timeline},
             "posts_per_second": 600.0 + n,
-            "calm_ms": 5.0 + n / 10,
-            "bare_ms": None,
+            "longest_wait_ms": {"writes": write, "timeline": timeline, "course": 200.0, "reads": timeline},
+            "course_disconnected": True,
+            "crowd_ms": None,
+            "sham_ms": {"writes": 5.0 + n / 10},
+            "baseline_wait_ms": 0,
         }
         for n, (write, timeline) in enumerate(zip(waits(1, factor), waits(2), strict=True))
     ]
@@ -68,9 +71,10 @@ def test_each_fault_that_is_too_rare_to_show_a_regression_is_named(tmp_path: Pat
 def test_the_table_and_the_exit_status_show_a_regression(tmp_path: Path) -> None:
     one, slower = report(tmp_path / "one.json", 1), report(tmp_path / "slower.json", 4)
     found = CliRunner().invoke(cli, ["compare", one, slower])
-    writes, timelines = (line.rstrip() for line in found.output.splitlines() if "kill of leader" in line)
+    writes, timelines, reads = (line.rstrip() for line in found.output.splitlines() if "kill of leader" in line)
     assert writes.endswith("worse")
     assert timelines.endswith("no more than noise")
+    assert reads.startswith("kill of leader, longest")
     assert found.exit_code == 2
     assert CliRunner().invoke(cli, ["compare", slower, one]).exit_code == 0
 

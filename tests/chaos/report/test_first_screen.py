@@ -115,7 +115,7 @@ def test_the_chart_marks_the_downtime_and_each_kill_of_the_leader_has_its_steps(
     faults = json.loads((run[0].folder / "report.json").read_text())["faults"]
     assert page.value("document.querySelector('.picture').getBoundingClientRect().top") < _HEIGHT
     chart = page.value("document.querySelector('.picture').innerHTML")
-    assert all(f"{fault['probe_ms']['writes']:,.0f} ms" in chart for fault in faults)
+    assert all(f"{fault['downtime_ms']['writes']:,.0f} ms" in chart for fault in faults)
     for text in page.value("[...document.querySelectorAll('.fault')].map(e => e.innerText)")[:2]:
         assert re.search(r"Failover: .*was elected after .*a new post was acknowledged after", text)
     assert (page.errors, page.requests) == ([], [])

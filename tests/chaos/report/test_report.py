@@ -27,17 +27,16 @@ pytestmark = pytest.mark.seconds
 
 def test_report_json_has_the_fields_that_programs_need(reported: Path) -> None:
     report = json.loads((reported / "report.json").read_text())
-    assert report["reasons"] == []
+    assert (report["version"], report["reasons"]) == (3, [])
     assert report["verdict"] == "pass"
     assert (report["acknowledged"], report["lost"], report["duplicated"]) == (800, 0, 0)
     first = report["faults"][0]
     assert {key: first[key] for key in ("kind", "target", "host", "at_seconds")} == {
         "kind": "kill", "target": "leader", "host": "h1", "at_seconds": 0.3,
     }  # fmt: skip
-    assert first["downtime_ms"] == {"writes": 5.0, "timeline": 5.0, "reads": 0, "arrivals": 0}
+    assert (first["longest_wait_ms"], first["net_gap_ms"]) == ({"writes": 1.0, "timeline": 2.0}, 5)
     assert first["proof"]["after"] == {"pid": 4, "incarnation": 3, "term": 4}
-    figures = {"runs": 1, "min": 5.0, "p50": 5.0, "p99": 5.0, "max": 5.0}
-    assert report["downtime_ms"]["kill slave"] == figures | {"p50_between": None}
+    assert report["downtime"]["kill of slave"]["longest_wait_ms"]["writes"] == {"median": 1, "max": 1, "samples": 1}
     assert report["visible_ms"] == {"runs": 1600, "min": 2.0, "p50": 2.0, "p99": 2.0, "max": 2.0}
     assert report["plan"] == json.loads(PLAN.to_json())
 
@@ -48,14 +47,6 @@ def test_the_docstring_names_every_field_of_report_json(reported: Path) -> None:
     for fields, text in ((report, of_run), (report["faults"][0], of_fault)):
         first_column = " ".join(re.findall(r"(?m)^    (\S+(?: \S+)*)", text))
         assert set(fields) - set(re.findall(r"\w+", first_column)) == set()
-
-
-def test_report_json_has_plain_names_beside_the_old_ones(reported: Path) -> None:
-    report = json.loads((reported / "report.json").read_text())
-    for plain, old in (("gap_before_ms", "calm_ms"), ("baseline_gap_ms", "floor_ms"), ("receivers", "readers")):
-        assert report[plain] == report[old]
-    for plain, old in (("gap_before_ms", "calm_ms"), ("baseline_wait_ms", "bare_ms")):
-        assert report["faults"][0][plain] == report["faults"][0][old]
 
 
 def test_the_page_needs_no_other_file_and_names_every_fault(reported: Path) -> None:
@@ -160,7 +151,7 @@ def test_problems_in_a_run_directory_of_release_0_1_0_are_reported(tmp_path: Pat
     assert report["verdict"] == "fail"
     assert [check["problem"] for check in report["checks"] if check["problem"]] == ["the slave is not back"]
     assert "h2 hangs" in report["reasons"]
-    assert report["readers"][0]["problem"] == "no answer"
+    assert report["receivers"][0]["problem"] == "no answer"
 
 
 @pytest.mark.parametrize(("idle_cores", "warns"), [(0.9, False), (0.2, True)])

@@ -40,8 +40,9 @@ def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: 
     kinds = ("kill", "pause", "restart", "minority", "partition", "split")
     assert [by_kind[kind]["problem"] for kind in kinds] == [""] * 6
     assert all("connections stopped" in by_kind[kind]["evidence"] for kind in ("partition", "split"))
-    assert all(fault["course_ms"] for fault in report["faults"])
-    assert all(fault["probe_ms"]["writes"] and fault["sham_ms"]["course"] for fault in report["faults"])
+    assert all(fault["longest_wait_ms"]["course"] for fault in report["faults"])
+    assert all(fault["longest_wait_ms"]["writes"] and fault["sham_ms"]["course"] for fault in report["faults"])
+    assert [kind for kind, fault in by_kind.items() if fault["downtime_ms"].get("writes")] == ["kill"]
     assert by_kind["restart"]["course_disconnected"]
     assert by_kind["pause"]["host"] == "h6"
     assert by_kind["minority"]["evidence"].count("is down") == 2
