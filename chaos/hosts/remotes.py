@@ -1,12 +1,13 @@
 """Runs commands on the hosts, each with a deadline.
 
-The commands of a host share one login. If paramiko cannot log in, the `ssh` program does. If the host is this machine,
-a shell runs its commands.
+The commands of a host share one login, which is paramiko's for a direct connection and that of the `ssh` program for
+one through a proxy. If the host is this machine, a shell runs its commands.
 """
 
 import contextlib
 import logging
 import shlex
+import sys
 import tempfile
 import textwrap
 from abc import ABC, abstractmethod
@@ -21,7 +22,7 @@ from chaos.errors import CannotRun
 from chaos.hosts.channel import LOST, InProcess, OnChannel, Running, time_limit
 from chaos.hosts.inventory import Inventory, InventoryHost
 from chaos.hosts.passwords import write_printer
-from chaos.hosts.ssh import log_in, ssh_command
+from chaos.hosts.ssh import find_settings, log_in, ssh_command
 
 _LOGIN_SECONDS = 60.0  # as in ansible.cfg
 _SSH_OPTIONS = ("-T", "-oConnectTimeout=30", "-oServerAliveInterval=5", "-oNumberOfPasswordPrompts=1")
@@ -206,12 +207,21 @@ class LocalRemote(Remote):
 
 
 def open_remote(host: InventoryHost) -> Remote:
-    """Log in to a host, with paramiko if possible, and check that commands can run as root. Raises CannotRun."""
-    remote: Remote
+    """Log in to a host, and check that commands can run as root. Raises CannotRun."""
+    if host.playground or host.is_local:
+        return _checked(LocalRemote(host))
+    if find_settings(host).has_proxy:
+        return _checked(ProgramRemote(host))
     try:
-        remote = LocalRemote(host) if host.playground or host.is_local else ParamikoRemote(host)
-    except CannotRun:  # ssh decides, and reports the reason
-        remote = ProgramRemote(host)
+        direct = ParamikoRemote(host)
+    except CannotRun as e:  # paramiko lacks host certificates, patterns in known_hosts, IdentityAgent and more
+        remote = _checked(ProgramRemote(host))  # if ssh fails too, its reason is the one that users can check
+        print(f"note: {e}; using ssh for this host", file=sys.stderr)
+        return remote
+    return _checked(direct)
+
+
+def _checked(remote: Remote) -> Remote:
     with contextlib.ExitStack() as on_failure:
         on_failure.callback(remote.close)
         remote.check_root()

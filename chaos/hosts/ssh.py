@@ -1,12 +1,10 @@
 """Logs in to a host with paramiko, with the settings that `ssh -G` prints.
 
-paramiko supports only a part of OpenSSH's settings, and trusts only hosts that known_hosts lists by name. For all other
-logins, `ssh_command` runs OpenSSH itself.
+paramiko connects only directly, supports only a part of OpenSSH's settings, and trusts only hosts that known_hosts
+lists by name. For all other logins, `ssh_command` runs OpenSSH itself.
 """
 
 import contextlib
-import itertools
-import re
 import shlex
 import socket
 import subprocess
@@ -24,7 +22,6 @@ from chaos.hosts.inventory import InventoryHost
 
 _CONNECT_SECONDS = 5.0
 _ASK_SECONDS = 10.0
-_DIAL_SECONDS = 10.0
 _KEEPALIVE_SECONDS = 5.0
 _SILENT_SECONDS = 30.0  # as in ansible.cfg
 
@@ -41,8 +38,7 @@ class SshSettings:
     key_alias: str  # the name of the host in the known_hosts files; empty: its own name
     has_revoked_keys: bool
     only_these_keys: bool
-    proxy: str  # a command that connects; empty: connect directly
-    proxy_passes_socket: bool  # the command passes a connected socket, and ends
+    has_proxy: bool  # ProxyCommand or ProxyJump
 
 
 def ssh_command(host: InventoryHost, *options: str) -> tuple[str, ...]:
@@ -54,7 +50,7 @@ def ssh_command(host: InventoryHost, *options: str) -> tuple[str, ...]:
 
 
 def log_in(host: InventoryHost) -> paramiko.SSHClient:
-    """Log in with paramiko. Raises CannotRun."""
+    """Log in with paramiko, to a host without a proxy. Raises CannotRun."""
     settings = find_settings(host)
     if settings.has_revoked_keys:
         raise CannotRun(f"cannot log in to {host.name} with paramiko: it does not support RevokedHostKeys")
@@ -73,7 +69,7 @@ def log_in(host: InventoryHost) -> paramiko.SSHClient:
             timeout=_CONNECT_SECONDS,
             banner_timeout=_CONNECT_SECONDS,
             auth_timeout=_CONNECT_SECONDS,
-            sock=connect(settings),
+            sock=_connect(settings),
         )
     except Exception as e:  # paramiko's errors for unsupported keys and files have no common class
         client.close()
@@ -101,11 +97,10 @@ def find_settings(host: InventoryHost) -> SshSettings:
         raise CannotRun(f"`{shlex.join(command)}` failed: {e}") from e
     if done.returncode:
         raise CannotRun(f"`{shlex.join(command)}` failed: {done.stderr.strip()}")
-    return parse_settings(done.stdout, host.ssh_arguments)
+    return _parse_settings(done.stdout)
 
 
-def parse_settings(output: str, arguments: Sequence[str] = ()) -> SshSettings:
-    """Parse the output of `ssh -G`. `arguments`: more options for ssh, of which a jump host needs some."""
+def _parse_settings(output: str) -> SshSettings:
     found: dict[str, list[str]] = {}
     for line in output.splitlines():
         key, _, value = line.partition(" ")
@@ -115,69 +110,24 @@ def parse_settings(output: str, arguments: Sequence[str] = ()) -> SshSettings:
         value = found.get(key, [""])[0]
         return "" if value == "none" else value
 
-    hostname, port, user = one("hostname"), int(one("port") or 22), one("user")
-    proxy = one("proxycommand") or _jump(one("proxyjump"), arguments)
-    for token, value in (("%h", hostname), ("%p", str(port)), ("%r", user), ("%n", one("host")), ("%%", "%")):
-        proxy = proxy.replace(token, value)
     known = [path for key in ("userknownhostsfile", "globalknownhostsfile") for path in one(key).split()]
     return SshSettings(
-        hostname=hostname,
-        port=port,
-        user=user,
+        hostname=one("hostname"),
+        port=int(one("port") or 22),
+        user=one("user"),
         keys=_existing(found.get("identityfile", [])),
         known_hosts=_existing(known),
         key_alias=one("hostkeyalias"),
         has_revoked_keys=bool(one("revokedhostkeys")),
         only_these_keys=one("identitiesonly") == "yes",
-        proxy=proxy,
-        proxy_passes_socket=one("proxyusefdpass") == "yes",
+        has_proxy=bool(one("proxycommand") or one("proxyjump")),
     )
 
 
-def connect(settings: SshSettings) -> socket.socket:
-    """Connect to the sshd of a host. Raises OSError, with the message of the proxy command if there is one."""
-    if not settings.proxy:
-        sock = socket.create_connection((settings.hostname, settings.port), _CONNECT_SECONDS)
-    elif settings.proxy_passes_socket:
-        sock = _passed_socket(settings.proxy)
-    else:
-        return _relayed_socket(settings.proxy)
+def _connect(settings: SshSettings) -> socket.socket:
+    sock = socket.create_connection((settings.hostname, settings.port), _CONNECT_SECONDS)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # else each command waits 40 ms for a delayed ACK
     return sock
-
-
-def _relayed_socket(proxy: str) -> socket.socket:
-    """Start a proxy command, which ends with the socket. It has no terminal, so it gets no Ctrl-C and cannot prompt."""
-    ours, theirs = socket.socketpair()
-    with theirs:
-        command, end = ("sh", "-c", f"exec {proxy}"), theirs.fileno()
-        process = subprocess.Popen(command, stdin=end, stdout=end, stderr=subprocess.DEVNULL, start_new_session=True)
-    threading.Thread(target=process.wait, name="proxy command", daemon=True).start()
-    return ours
-
-
-def _passed_socket(proxy: str) -> socket.socket:
-    """Return the socket that the proxy command passes; see ProxyUseFdpass in ssh_config(5)."""
-    ours, theirs = socket.socketpair()
-    with ours, theirs:
-        command, end = ("sh", "-c", f"exec {proxy}"), theirs.fileno()
-        done = subprocess.run(command, stdin=end, stdout=end, stderr=subprocess.PIPE, timeout=_DIAL_SECONDS)
-        theirs.close()
-        _, descriptors, _, _ = socket.recv_fds(ours, 1, 1)
-    if not descriptors:
-        raise OSError(done.stderr.decode(errors="replace").strip() or f"`{proxy}` passed no socket")
-    return socket.socket(fileno=descriptors[0])
-
-
-def _jump(hops: str, arguments: Sequence[str]) -> str:
-    """Turn a ProxyJump into a ProxyCommand, as ssh does."""
-    if not hops:
-        return ""
-    *before, last = hops.split(",")
-    # Jump hosts use the same configuration file. All other options are only for the target host.
-    config = [word for pair in itertools.pairwise(arguments) if pair[0] == "-F" for word in pair]
-    through = ["-J", ",".join(before)] if before else []
-    return shlex.join(("ssh", *config, *through, "-W", "[%h]:%p", re.sub("^(?!ssh://)", "ssh://", last)))
 
 
 def _existing(paths: Sequence[str]) -> tuple[str, ...]:

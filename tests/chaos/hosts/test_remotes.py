@@ -3,6 +3,7 @@
 import contextlib
 import socket
 import subprocess
+import sys
 import threading
 from collections.abc import Iterator
 from dataclasses import replace
@@ -14,6 +15,7 @@ import pytest
 from chaos.errors import CannotRun
 from chaos.hosts import ssh
 from chaos.hosts.channel import LOST
+from chaos.hosts.inventory import InventoryHost
 from chaos.hosts.remotes import LocalRemote, ParamikoRemote, ProgramRemote, Remote, RemoteError, open_remote
 from tests.chaos.fake_hosts import HOSTS
 
@@ -27,6 +29,11 @@ while read -r given; do
   echo Sorry >&2
 done
 exit 1"""
+PASS_SOCKET = """\
+import socket, sys
+connection = socket.create_connection((sys.argv[1], int(sys.argv[2])))
+socket.send_fds(socket.socket(fileno=1), [b"-"], [connection.fileno()])
+"""
 
 
 class Server(paramiko.ServerInterface):
@@ -85,6 +92,7 @@ class Server(paramiko.ServerInterface):
         with contextlib.suppress(OSError, EOFError), channel:
             done = subprocess.run(("sh", "-c", command), input=channel.makefile("rb").read(), capture_output=True)
             channel.sendall(done.stdout)
+            channel.sendall_stderr(done.stderr)
             channel.send_exit_status(done.returncode)
 
 
@@ -115,6 +123,42 @@ def test_commands_share_one_login_and_bypass_the_login_shell(server: Server, kin
     assert not set("\n\\!") & set("".join(server.commands)), "tcsh and fish read these inside quotes"
     login.join(60)
     assert not login.is_active()
+
+
+def logs_in_with(host: InventoryHost) -> type[Remote]:
+    with contextlib.closing(open_remote(replace(host, become_password=PASSWORD))) as remote:
+        assert remote.as_root("echo in", seconds=60) == "in\n"
+        return type(remote)
+
+
+@pytest.mark.programs
+@pytest.mark.usefixtures("sudo")
+def test_paramiko_logs_in_to_a_host_without_a_proxy(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+    assert logs_in_with(server.host) is ParamikoRemote
+    assert [login.remote_version.startswith("SSH-2.0-paramiko") for login in server.logins] == [True]
+    assert capsys.readouterr().err == ""
+
+
+@pytest.mark.programs
+@pytest.mark.usefixtures("sudo")
+def test_only_ssh_logs_in_through_a_proxy(server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "proxy.py").write_text(PASS_SOCKET)
+    with (tmp_path / "config").open("a") as config:
+        config.write(f"\nProxyCommand {sys.executable} {tmp_path}/proxy.py %h %p\nProxyUseFdpass yes\n")
+    assert logs_in_with(server.host) is ProgramRemote
+    assert [login.remote_version.startswith("SSH-2.0-OpenSSH") for login in server.logins] == [True]
+    assert capsys.readouterr().err == ""
+
+
+@pytest.mark.programs
+@pytest.mark.usefixtures("sudo")
+def test_a_note_says_why_ssh_replaces_paramiko(
+    server: Server, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    known = tmp_path / "known"
+    known.write_text(known.read_text().replace("box", "b*", 1))
+    assert logs_in_with(server.host) is ProgramRemote
+    assert "h1 with paramiko: Server 'box' not found in known_hosts" in capsys.readouterr().err
 
 
 @pytest.mark.programs
