@@ -7,6 +7,9 @@ import subprocess
 import sys
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
+
+import msgspec
 
 from chaos.errors import CannotRun
 
@@ -34,6 +37,14 @@ _QUOTED_TEXT = re.compile(
 _PASSWORD = re.compile(r"(ansible_\w*pass(?:word)?(?:=|: )).*?(?=': |$)")
 
 
+class Setting(msgspec.Struct, frozen=True):
+    """One entry of `ansible-config dump`. The entry for Galaxy's servers has none of these fields."""
+
+    name: str = ""
+    value: Any = None
+    origin: str | None = None  # "default", a file, or an environment variable
+
+
 def beside_python(command: str) -> str:
     """Return the path of a program in this virtual environment, even if that is not activated."""
     beside = Path(sys.executable).parent / command
@@ -51,6 +62,14 @@ def query(program: str, *arguments: str, variables: Mapping[str, str] = {}) -> "
         raise CannotRun(f"cannot execute {command[0]}: {e.strerror}; `make setup` installs it") from e
     except subprocess.TimeoutExpired as e:
         raise CannotRun(f"{program} did not end within {_QUERY_SECONDS} s; check it with `ansible-inventory`") from e
+
+
+def read_settings() -> dict[str, Setting]:
+    """Return Ansible's settings by name. Raises CannotRun."""
+    done = query("ansible-config", "dump", "--format=json")
+    if done.returncode:
+        raise CannotRun(f"ansible cannot read its configuration: {reason(done.stderr)}")
+    return {setting.name: setting for setting in msgspec.json.decode(done.stdout, type=list[Setting])}
 
 
 def reason(errors: str) -> str:

@@ -4,13 +4,12 @@ In a checkout, a command without -i may be meant for the lab. It must not inject
 ansible.cfg names, so `require_consent` stops it.
 """
 
-import json
 import os
 import shlex
 from pathlib import Path
 
 from chaos.errors import CannotRun
-from chaos.hosts.ansible_cli import query, reason
+from chaos.hosts.ansible_cli import read_settings
 from chaos.hosts.inventory import ANY
 
 LAB_INVENTORY = Path("inventory/lab.yml")
@@ -18,17 +17,14 @@ LAB_INVENTORY = Path("inventory/lab.yml")
 
 def default_inventory() -> Path:
     """Return the inventory of Ansible's configuration, or the lab's if that names none. Raises CannotRun."""
-    done = query("ansible-config", "dump", "--format=json")
-    if done.returncode != 0:
-        raise CannotRun(f"ansible cannot read its configuration: {reason(done.stderr)}")
-    (setting,) = (one for one in json.loads(done.stdout) if one.get("name") == "DEFAULT_HOST_LIST")
-    if setting["value"] in ([], [os.getcwd()]):  # an empty value; Ansible would run each executable in this directory
+    setting = read_settings()["DEFAULT_HOST_LIST"]
+    if setting.value in ([], [os.getcwd()]):  # an empty value; Ansible would run each executable in this directory
         return LAB_INVENTORY
-    if setting["origin"] == "default" and LAB_INVENTORY.exists():  # Ansible ignores a world-writable directory's file
+    if setting.origin == "default" and LAB_INVENTORY.exists():  # Ansible ignores a world-writable directory's file
         return LAB_INVENTORY
-    sources = [Path(source.removeprefix(os.getcwd() + "/")) for source in setting["value"]]
+    sources = [Path(source.removeprefix(os.getcwd() + "/")) for source in setting.value]
     if len(sources) != 1:
-        named = f"{setting['origin']} names {len(sources)} inventories ({', '.join(map(str, sources))})"
+        named = f"{setting.origin} names {len(sources)} inventories ({', '.join(map(str, sources))})"
         raise CannotRun(f"{named}, but sns-chaos reads one file or directory: choose it with -i")
     return sources[0]
 

@@ -6,7 +6,6 @@ A program receives a password in its environment, never in its command line or i
 import contextlib
 import getpass
 import os
-import re
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -14,9 +13,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from chaos.errors import CannotRun
-from chaos.hosts.ansible_cli import query, reason
+from chaos.hosts.ansible_cli import read_settings
 
-_SETTING = re.compile(r"^(\w+)\(.*?\) = (.*)$", re.MULTILINE)
 _NO_PROMPTS = {"ANSIBLE_ASK_PASS": "0", "ANSIBLE_BECOME_ASK_PASS": "0", "ANSIBLE_ASK_VAULT_PASS": "0"}
 
 
@@ -54,18 +52,15 @@ def write_printer(path: Path, password: str) -> dict[str, str]:
 
 def get_passwords(ask_pass: bool, ask_become_pass: bool) -> Passwords:
     """Get the passwords that these options, ansible.cfg or Ansible's environment variables name. Raises CannotRun."""
-    done = query("ansible-config", "dump", "--only-changed")
-    if done.returncode:
-        raise CannotRun(f"ansible cannot read its settings: {reason(done.stderr)}")
-    settings = dict(_SETTING.findall(done.stdout))
-    ask_pass |= settings.get("DEFAULT_ASK_PASS") == "True"
-    ask_become_pass |= settings.get("DEFAULT_BECOME_ASK_PASS") == "True"
-    connection = _ask("SSH password", "CONNECTION") if ask_pass else _read(settings.get("CONNECTION_PASSWORD_FILE"))
+    settings = {name: setting.value for name, setting in read_settings().items()}
+    ask_pass |= settings["DEFAULT_ASK_PASS"]
+    ask_become_pass |= settings["DEFAULT_BECOME_ASK_PASS"]
+    connection = _ask("SSH password", "CONNECTION") if ask_pass else _read(settings["CONNECTION_PASSWORD_FILE"])
     if ask_become_pass and ask_pass:
         become = _ask("BECOME password[defaults to SSH password]", "BECOME") or connection
     else:
-        become = _ask("BECOME password", "BECOME") if ask_become_pass else _read(settings.get("BECOME_PASSWORD_FILE"))
-    vault = _ask("Vault password", "VAULT") if settings.get("DEFAULT_ASK_VAULT_PASS") == "True" else ""
+        become = _ask("BECOME password", "BECOME") if ask_become_pass else _read(settings["BECOME_PASSWORD_FILE"])
+    vault = _ask("Vault password", "VAULT") if settings["DEFAULT_ASK_VAULT_PASS"] else ""
     return Passwords(connection, become, vault)
 
 

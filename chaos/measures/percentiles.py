@@ -5,6 +5,8 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+import numpy
+
 
 @dataclass(frozen=True, slots=True)
 class Summary:
@@ -19,13 +21,8 @@ def summarise(values: Sequence[float]) -> Summary:
     """Summarise the values. Each percentile is a measured value (nearest rank). Raises ValueError without values."""
     if not values:
         raise ValueError("nothing was measured")
-    ordered = sorted(values)
-
-    def percentile(part: float) -> float:
-        return ordered[max(0, math.ceil(part * len(ordered)) - 1)]
-
-    figures = (round(x, 3) for x in (ordered[0], percentile(0.5), percentile(0.99), ordered[-1]))
-    return Summary(len(ordered), *figures)
+    figures = numpy.quantile(values, (0, 0.5, 0.99, 1), method="inverted_cdf").tolist()
+    return Summary(len(values), *(round(figure, 3) for figure in figures))
 
 
 def summarise_many(values: Iterable[float]) -> Summary | None:
