@@ -2,14 +2,16 @@
 
 import asyncio
 import contextlib
+import math
 import resource
 import time
 from dataclasses import dataclass
 
-from chaos.records.history import RECEIPT, receipts_file
+from chaos.records.history import RECEIPT, read_writer, receipts_file
 from chaos.records.load import Pace
+from chaos.traffic.launcher import ClientProcess, Launcher, call_all, problems_of
 from chaos.traffic.library_clients import SILENT_SECONDS, LibraryUser, PacedWriter
-from chaos.traffic.recorded_client import cancel
+from chaos.traffic.recorded_client import RecordedClient, cancel
 from tinysns.client import Client, Unreachable
 
 CLIENTS_PER_PROCESS = 250
@@ -104,3 +106,28 @@ class CrowdClients(LibraryUser):
             if now_missing != missing:
                 missing, since = now_missing, time.monotonic()
             await asyncio.sleep(_POLL_SECONDS)  # an event for each delivery would slow the clients down
+
+
+class Crowd:
+    """The author and the clients of a crowd, as the runner controls them."""
+
+    def __init__(self, launcher: Launcher, size: int) -> None:
+        self._launcher = launcher
+        self._size = size
+        self._parts: list[ClientProcess[CrowdClients]] = []
+        self.author = launcher.launch("author", 1, CrowdAuthor, AUTHOR_PACE)
+
+    def gather(self) -> None:
+        """Start the clients and the author, who must have logged in. Return once all have a post. Raises CannotRun."""
+        processes = math.ceil(self._size / CLIENTS_PER_PROCESS)
+        for number in range(1, processes + 1):
+            count = len(range(number - 1, self._size, processes))
+            user = f"{self._launcher.run}-cr{number}"  # the default would be that of a course client
+            self._parts.append(self._launcher.launch("crowd", number, CrowdClients, self.author.user, count, user=user))
+        call_all(self._parts, RecordedClient.prepare)
+        call_all((self.author, *self._parts), RecordedClient.start)
+
+    def finish(self) -> list[str]:
+        """Wait until all clients have the last post of the author, who must have finished. Return what went wrong."""
+        last = max((write.position for write in read_writer(self.author.history).acknowledged), default=0)
+        return problems_of([part.submit(CrowdClients.finish, last) for part in self._parts])

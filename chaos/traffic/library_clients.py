@@ -1,9 +1,8 @@
-"""The clients that use the client library: writers, followers, mixers and visitors."""
+"""The clients that use the client library: writers, followers and visitors."""
 
 import asyncio
 import contextlib
 import itertools
-import random
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -15,8 +14,9 @@ from chaos.records.history import READ_PAUSE_NS, Result, text_of
 from chaos.records.lines import Recorder
 from chaos.records.load import Pace
 from chaos.traffic.recorded_client import RecordedClient, cancel
-from tinysns.client import Client, Definite, Limits, Session, SnsError, Unreachable
-from tinysns.domain.writes import Answer, Follow, Outcome, Post, Unfollow
+from chaos.waiting import complete
+from tinysns.client import Client, Definite, Limits, SnsError, Unreachable
+from tinysns.domain.writes import Answer, Outcome, Post
 from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import master_pb2, sns_pb2
@@ -25,8 +25,7 @@ _REREAD_LIMITS = Limits(deadline_seconds=120.0)  # after an hour of follows and 
 _IN_FLIGHT = 64  # most writes of a session; at this limit, a writer waits
 _POLL_SECONDS = 1.0  # interval at which a blocked writer checks whether it must stop
 SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
-_MIXER_SESSIONS = 2
-_READ_SECONDS = 2.0  # of a list or a page
+READ_SECONDS = 2.0  # of a list or a page
 _PAGE_EVERY_SECONDS = 0.2
 _PAGE_POSTS = 100  # about 10 KB. The fault `throttle` delays such a page, even at the lightest load
 _STATUS_SECONDS = 10.0
@@ -131,7 +130,7 @@ class PacedWriter(LibraryUser):
         async for master, channel in self.masters_after_writes(self.masters):
             acknowledged = self._acknowledged
             with contextlib.suppress(grpc.aio.AioRpcError):  # a master may refuse a read
-                page = await calls.post_page(channel)(request, timeout=_READ_SECONDS)
+                page = await calls.post_page(channel)(request, timeout=READ_SECONDS)
                 for post in page.posts[:1]:  # a retention limit can leave none
                     self.record("page", master=master, n=acknowledged, x=post.text)
             await self.pause(_PAGE_EVERY_SECONDS)
@@ -178,48 +177,6 @@ class LiveFollower(LibraryUser):
         raise SnsError("the timeline ended unexpectedly")
 
 
-@dataclass
-class Mixer(LibraryUser):
-    """Follows and unfollows authors all the time in two sessions. After a change, a master lists the follows."""
-
-    authors: Sequence[str]
-    masters: Sequence[str]
-    every_seconds = 0.2  # between the calls of each session
-
-    async def work(self) -> None:
-        self.record("mixer", user=self.user)
-        self._numbers = itertools.count(1)
-        changes = [self._change(self.client.session(), random.Random(seed)) for seed in range(_MIXER_SESSIONS)]
-        await asyncio.gather(*changes, self._list())
-
-    async def _change(self, session: Session, chance: random.Random) -> None:
-        while not self.stopped.done():
-            author = chance.choice(self.authors)
-            number, follows = next(self._numbers), chance.random() < 0.5
-            self.record("invoke", n=number, call="follow" if follows else "unfollow", author=author)
-            try:
-                answer = await session.submit((Follow if follows else Unfollow)(self.user, author))
-            except SnsError as e:
-                self.record_error(number, e)
-            else:
-                self.record(Result.OK, n=number, changed=answer.outcome is Outcome.DONE, p=answer.position)
-                if answer.outcome is Outcome.DONE:
-                    self._written.set()
-            await asyncio.sleep(self.every_seconds)  # keeps the pace
-
-    async def _list(self) -> None:
-        request = sns_pb2.ListRequest(user=self.user)
-        async for master, channel in self.masters_after_writes(self.masters):
-            number = next(self._numbers)
-            self.record("invoke", n=number, call="list", master=master)
-            try:
-                reply = await calls.list_users(channel)(request, timeout=_READ_SECONDS)
-            except grpc.aio.AioRpcError as e:
-                self.record(Result.FAIL, n=number, why=e.code().name)
-            else:
-                self.record(Result.OK, n=number, follows=" ".join(reply.following))
-
-
 class Visitor(LibraryUser):
     """Reads all the time, and logs in every second as a new client. It repeats failed calls, and records the others."""
 
@@ -255,11 +212,17 @@ async def _retention_posts(master: str) -> int:
     return status.retention_posts
 
 
-async def reread(history: Path, routers: Sequence[str], user: str, master: str, authors: Sequence[str]) -> str:
+def reread(history: Path, routers: Sequence[str], user: str, master: str, authors: Sequence[str] = ()) -> str:
     """Record all posts that `master` shows to a new client of `user`. Return "", or why they could not be read.
 
     An empty `master` means any.
     """
+    problem = complete(_reread(history, routers, user, master, authors))
+    source = f"the master {master}" if master else "any master"
+    return f"{history.stem} could not read {source}: {problem}" if problem else ""
+
+
+async def _reread(history: Path, routers: Sequence[str], user: str, master: str, authors: Sequence[str]) -> str:
     problem = ""
     with contextlib.closing(Recorder(history)) as recorder:
         recorder.write("reread", user=user, master=master)

@@ -1,27 +1,30 @@
-"""Starts and controls the client processes of a run."""
+"""Takes all clients of a run through its three phases, `prepare`, `start` and `finish`, in the order that they need.
+
+probe, writers     post                                           probe.py, library_clients.py
+course clients     post, and each follows one other author        course_chain.py
+crowd              has an author of its own                       crowd.py
+followers          follow all of these authors                    library_clients.py
+mixers             follow and unfollow the writers                mixers.py
+visitors           read lists, and log in as new clients          library_clients.py
+stopped follower   joins during the run, and is suspended         suspension.py
+"""
 
 import itertools
-import math
-from collections import defaultdict
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
-from typing import Self, TypeVar
+from typing import Self
 
-from chaos.errors import CannotRun
-from chaos.records.history import history_files, read_course, read_receiver, read_writer
+from chaos.records.history import read_writer
 from chaos.records.load import Load
-from chaos.traffic.course_clients import EVERY_MS, CourseClient, StoppedFollower
-from chaos.traffic.crowd import AUTHOR_PACE, CLIENTS_PER_PROCESS, CrowdAuthor, CrowdClients
-from chaos.traffic.helpers import Helper
-from chaos.traffic.library_clients import LiveFollower, Mixer, PacedWriter, Visitor, reread
+from chaos.traffic.course_chain import CourseChain
+from chaos.traffic.course_clients import StoppedFollower
+from chaos.traffic.crowd import Crowd, CrowdAuthor
+from chaos.traffic.launcher import ClientProcess, Launcher, call_all, problems_of
+from chaos.traffic.library_clients import LiveFollower, PacedWriter, Visitor, reread
+from chaos.traffic.mixers import Mixers
 from chaos.traffic.probe import Probe
 from chaos.traffic.recorded_client import RecordedClient
-from chaos.waiting import complete
-
-_Client = TypeVar("_Client", bound=RecordedClient)
-_MEASURED_COURSE_CLIENTS = 2  # the others receive too few posts for a measure
 
 
 @dataclass
@@ -37,149 +40,110 @@ class Traffic:
 
     def __enter__(self) -> Self:
         (self.folder / "history").mkdir(parents=True, exist_ok=True)
-        self.clients: dict[str, Helper[RecordedClient]] = {}  # by the name of the history: "writer-1", ...
-        self._users = defaultdict[str, list[str]](list)  # by kind of client
+        self._launcher = Launcher(self.folder, self.run, self.routers)
         return self
 
     def __exit__(self, *_: object) -> None:
-        for client in self.clients.values():
+        for client in self._launcher.launched:
             client.kill()
+
+    @property
+    def clients(self) -> dict[str, ClientProcess[RecordedClient]]:
+        """All processes, by the name of their history: "writer-1", ..."""
+        return {client.history.stem: client for client in self._launcher.launched}
 
     def prepare(self) -> None:
         """Start all processes: authors log in, followers follow them, and the crowd reads. Raises CannotRun."""
-        load = self.load
-        self._writers = [
-            self._add("writer", PacedWriter, load.pace, () if n else self.masters) for n in range(load.writers)
-        ]
-        intervals_ms = itertools.chain((load.course_every_ms,), itertools.repeat(EVERY_MS))
-        self._course = [
-            self._add("course", CourseClient, family, every_ms)
-            for family, every_ms in zip(load.course_families, intervals_ms, strict=False)
-        ]
-        self._probes = [self._add("probe", Probe)] if load.probe else []
-        self._crowd_authors = [self._add("author", CrowdAuthor, AUTHOR_PACE)] if load.crowd else []
-        _call_all((*self._writers, *self._course, *self._probes, *self._crowd_authors), RecordedClient.prepare)
-        followed = (next(iter(self._users["probe"]), ""), *self._users["course"])
-        for n, (follower, author) in enumerate(zip(self._course, followed, strict=False)):
-            if author:
-                follower.call(CourseClient.follow, author, n < _MEASURED_COURSE_CLIENTS)
-        mixers = [self._add("mixer", Mixer, self._users["writer"], self.masters) for _ in range(load.mixers)]
-        visitors = [self._add("visitor", Visitor) for _ in range(load.visitors)]
-        self._others: list[Helper[RecordedClient]] = [*mixers, *visitors, *self._probes]
-        self._authors = [user for kind in ("writer", "course", "probe", "author") for user in self._users[kind]]
-        masters = itertools.cycle(self.followed_on)
-        self._followers = [
-            self._add("follower", LiveFollower, self._authors, next(masters, "")) for _ in range(load.followers)
-        ]
-        self._live = [self._add("live", LiveFollower, (), "", user=user) for user in self._users["mixer"]]
-        _call_all((*mixers, *visitors, *self._followers, *self._live), RecordedClient.prepare)
-        processes = math.ceil(load.crowd / CLIENTS_PER_PROCESS)
-        counts = (len(range(n, load.crowd, processes)) for n in range(processes))
-        self._crowd = [self._add("crowd", CrowdClients, self._users["author"][0], count) for count in counts]
-        _call_all(self._crowd, RecordedClient.prepare)
-        _call_all((*self._crowd_authors, *self._crowd), RecordedClient.start)  # here, because it can take long
+        self._prepare_authors()
+        self._course.follow()
+        self._prepare_readers()
+        if self._crowd:
+            self._crowd.gather()  # not in `start`, because it can take long
 
     def start(self) -> None:
-        clients = (*self._followers, *self._live, *self._writers, *self._course, *self._others)
-        _call_all(clients, RecordedClient.start)
-
-    def set_probe_quick(self, is_quick: bool) -> None:
-        """Let the probe post at the pace that a measure needs, or rest. Raises CannotRun."""
-        for probe in self._probes:
-            probe.call(Probe.set_quick, is_quick)
-
-    def post_to_crowd(self) -> None:
-        """Send the crowd a post now. With the regular ones alone, a wait under a second could go unnoticed."""
-        for author in self._crowd_authors:
-            author.call(CrowdAuthor.hurry)
-
-    def pids(self) -> dict[str, int]:
-        """Return the pids of all clients by name: "writer 1", ..., "follower 1", ..."""
-        return {client.name: client.process.pid for client in self.clients.values()}
-
-    def add_stopped_follower(self, router: str) -> Helper[StoppedFollower]:
-        """Start a course client that follows the first writer. Return once its timeline is open. Raises CannotRun."""
-        follower = self._add("stopped", StoppedFollower, router, self._users["writer"][0])
-        follower.call(StoppedFollower.prepare)
-        follower.call(StoppedFollower.start)
-        return follower
+        readers = (*self._followers, *self._mixers.timelines)
+        call_all((*readers, *self._writers, *self._course.clients, *self._side_clients), RecordedClient.start)
 
     def finish(self) -> list[str]:
         """Let all clients complete their histories. Return what went wrong.
 
         The writers stop after all other authors, so a follower that has their last post has all posts.
         """
-        problems = _problems([client.submit(RecordedClient.stop) for client in self._course])
-        problems += _problems([client.submit(RecordedClient.finish) for client in self._others])
-        lasts = zip(self._course, self._last_numbers(), strict=False)
-        problems += _problems([client.submit(CourseClient.catch_up, last) for client, last in lasts])
-        problems += _problems(
-            [client.submit(RecordedClient.finish) for client in (*self._writers, *self._crowd_authors)]
-        )
-        last, last_of_crowd = self._last_position("writer", "author"), self._last_position("author")
-        reading = [client.submit(LiveFollower.finish, last) for client in self._followers]
-        problems += _problems(reading + [client.submit(CrowdClients.finish, last_of_crowd) for client in self._crowd])
-        problems += _problems([client.submit(RecordedClient.finish) for client in self._course])
-        return problems + list(self._finish_mixers())
+        problems = problems_of([client.submit(RecordedClient.stop) for client in self._course.clients])
+        problems += problems_of([client.submit(RecordedClient.finish) for client in self._side_clients])
+        problems += self._course.catch_up()
+
+        writers = (*self._writers, self._crowd.author) if self._crowd else self._writers
+        problems += problems_of([writer.submit(RecordedClient.finish) for writer in writers])
+        positions = (write.position for writer in writers for write in read_writer(writer.history).acknowledged)
+        last = max(positions, default=0)
+        problems += problems_of([follower.submit(LiveFollower.finish, last) for follower in self._followers])
+
+        if self._crowd:
+            problems += self._crowd.finish()
+        problems += problems_of([client.submit(RecordedClient.finish) for client in self._course.clients])
+        problems += self._mixers.finish_timelines()
+        return problems
+
+    def set_probe_quick(self, is_quick: bool) -> None:
+        """Let the probe post at the pace that a measure needs, or rest. Raises CannotRun."""
+        if self._probe:
+            self._probe.call(Probe.set_quick, is_quick)
+
+    def post_to_crowd(self) -> None:
+        """Send the crowd a post now. With the regular ones alone, a wait under a second could go unnoticed."""
+        if self._crowd:
+            self._crowd.author.call(CrowdAuthor.hurry)
+
+    def pids(self) -> dict[str, int]:
+        """Return the pids of all clients by name: "writer 1", ..., "follower 1", ..."""
+        return {client.name: client.process.pid for client in self._launcher.launched}
+
+    def add_stopped_follower(self, number: int, router: str) -> ClientProcess[StoppedFollower]:
+        """Start a course client that follows the first writer. Return once its timeline is open. Raises CannotRun."""
+        follower = self._launcher.launch("stopped", number, StoppedFollower, router, self._writers[0].user)
+        follower.call(StoppedFollower.prepare)
+        follower.call(StoppedFollower.start)
+        return follower
 
     def reread(self, host: str, master: str) -> str:
         """Read the whole timeline of the first follower from the master of a host. Return "", or why that failed."""
-        return self._reread(f"reread-{host}", self._users["follower"][0], master, self._authors)
+        return reread(self.history(f"reread-{host}"), self.routers, self._followers[0].user, master, self._authors)
 
     def history(self, name: str) -> Path:
-        return self.folder / "history" / f"{name}.jsonl"
+        return self._launcher.history(name)
 
-    def _finish_mixers(self) -> Iterator[str]:
-        """Read the stored timeline of each mixer, and let its open one reach the same post. Yield what went wrong."""
-        for n, (user, live) in enumerate(zip(self._users["mixer"], self._live, strict=True), 1):
-            if problem := self._reread(f"mixed-{n}", user, ""):
-                yield problem
-            stored = read_receiver(self.history(f"mixed-{n}")).deliveries
-            last = max((delivery.position for delivery in stored), default=0)
-            yield from _problems([live.submit(LiveFollower.finish, last)])
+    @property
+    def _side_clients(self) -> list[ClientProcess[RecordedClient]]:
+        """The clients that finish before the writers, without waiting for anybody's posts."""
+        return [*self._mixers.clients, *self._visitors, *([self._probe] if self._probe else [])]
 
-    def _last_numbers(self) -> Iterator[int]:
-        """Yield for each course client the number of the last post of the author that it follows."""
-        yield max((write.number for write in read_writer(self.history("probe-1")).acknowledged), default=0)
-        for n in range(1, len(self._course)):
-            yield read_course(self.history(f"course-{n}")).typed
+    def _prepare_authors(self) -> None:
+        launcher, load = self._launcher, self.load
+        self._writers = [
+            launcher.launch("writer", number, PacedWriter, load.pace, self.masters if number == 1 else ())
+            for number in range(1, load.writers + 1)
+        ]
+        self._probe = launcher.launch("probe", 1, Probe) if load.probe else None
+        self._course = CourseChain(launcher, load, self._probe)
+        self._crowd = Crowd(launcher, load.crowd) if load.crowd else None
 
-    def _last_position(self, *kinds: str) -> int:
-        """Return the position of the last acknowledged post of these writers."""
-        writers = map(read_writer, history_files(self.folder, *kinds))
-        return max((write.position for writer in writers for write in writer.acknowledged), default=0)
+        authors: list[ClientProcess[RecordedClient]] = [*self._writers, *self._course.clients]
+        if self._probe:
+            authors.append(self._probe)
+        if self._crowd:
+            authors.append(self._crowd.author)
+        call_all(authors, RecordedClient.prepare)
+        self._authors = [author.user for author in authors]
 
-    def _reread(self, name: str, user: str, master: str, authors: Sequence[str] = ()) -> str:
-        problem = complete(reread(self.history(name), self.routers, user, master, authors))
-        return (
-            f"{name} could not read {f'the master {master}' if master else 'any master'}: {problem}" if problem else ""
-        )
-
-    def _add(self, kind: str, client: Callable[..., _Client], *fields: object, user: str = "") -> Helper[_Client]:
-        """Start the next client of this kind. `fields`: those that its class adds to RecordedClient."""
-        n = len(self._users[kind]) + 1
-        initial = "cr" if kind == "crowd" else kind[0]  # course clients have "c"
-        user, history = user or f"{self.run}-{initial}{n}", self.history(f"{kind}-{n}")
-        self._users[kind].append(user)
-        create = partial(client, history, self.routers, self.run, user, *fields)
-        with history.with_suffix(".stderr").open("w") as stderr:
-            helper = Helper(f"{kind} {n}", create, stderr=stderr)
-        self.clients[history.stem] = helper
-        return helper
-
-
-def _call_all(clients: Iterable[Helper[RecordedClient]], method: Callable[[RecordedClient], Awaitable[None]]) -> None:
-    """Call a method of all clients at the same time. Raises CannotRun."""
-    for wait in [client.submit(method) for client in clients]:
-        wait()
-
-
-def _problems(calls: Sequence[Callable[[], None]]) -> list[str]:
-    """Wait for all calls, and return a sentence for each one that has failed."""
-    problems = []
-    for wait in calls:
-        try:
-            wait()
-        except CannotRun as e:
-            problems.append(str(e))
-    return problems
+    def _prepare_readers(self) -> None:
+        launcher, load = self._launcher, self.load
+        self._mixers = Mixers(launcher, load.mixers, [writer.user for writer in self._writers], self.masters)
+        self._visitors = [launcher.launch("visitor", number, Visitor) for number in range(1, load.visitors + 1)]
+        masters = itertools.cycle(self.followed_on)
+        self._followers = [
+            launcher.launch("follower", number, LiveFollower, self._authors, next(masters, ""))
+            for number in range(1, load.followers + 1)
+        ]
+        readers = (*self._mixers.clients, *self._mixers.timelines, *self._visitors, *self._followers)
+        call_all(readers, RecordedClient.prepare)

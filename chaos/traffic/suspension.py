@@ -32,7 +32,7 @@ class Suspension:
             self.finish()
         if not self._follower and self._untried and seconds_left >= STOPPED_SECONDS:
             self._number += 1
-            follower = self._traffic.add_stopped_follower(self._untried.pop())
+            follower = self._traffic.add_stopped_follower(self._number, self._untried.pop())
             if self._history().opened_ns:
                 follower.process.send_signal(signal.SIGSTOP)
                 self._follower, self._stopped_at = follower, time.monotonic()

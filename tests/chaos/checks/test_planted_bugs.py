@@ -13,7 +13,7 @@ from chaos.records.plan import Plan
 from chaos.records.record import RunRecorder, read_record
 from chaos.runner.finish import finish
 from chaos.runner.observer import Observer
-from chaos.traffic.library_clients import Mixer
+from chaos.traffic.mixers import Mixer
 from chaos.traffic.processes import Traffic
 from chaos.waiting import retry
 from tests.chaos.planted import bugs
@@ -37,7 +37,7 @@ def verdict(tmp_path_factory: pytest.TempPathFactory) -> Verdict:
     with cluster_with(BUGS, tmp_path_factory.mktemp("service")) as service:
         load = Load(writers=3, followers=1, mixers=2)
         traffic = Traffic(folder, RUN, service.routers, load, masters=list(service.masters.values()))
-        with traffic, closing(RunRecorder(folder)) as recorder, patch("chaos.traffic.processes.Mixer", QuickMixer):
+        with traffic, closing(RunRecorder(folder)) as recorder, patch("chaos.traffic.mixers.Mixer", QuickMixer):
             traffic.prepare()
             traffic.start()
             retry(lambda: all_have_met_their_bug(read_histories(folder)), 120.0, AssertionError)

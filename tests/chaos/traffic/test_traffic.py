@@ -82,7 +82,7 @@ async def test_a_steady_writer_leaves_no_post_out_however_late_it_is(tmp_path: P
 async def test_a_crowd_in_several_processes_records_each_delivery(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("chaos.traffic.processes.CLIENTS_PER_PROCESS", 3)
+    monkeypatch.setattr("chaos.traffic.crowd.CLIENTS_PER_PROCESS", 3)
     async with Cluster() as cluster:
         with Traffic(tmp_path, "r", cluster.router_addresses, Load(writers=0, followers=0, crowd=5)) as traffic:
             await asyncio.to_thread(traffic.prepare)
