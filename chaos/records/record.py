@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from chaos.records.journal import JournalEntry, read_journal
-from chaos.records.kinds import ProcessIdentity, Reach, Target, fault_name
+from chaos.records.kinds import ProcessIdentity, Reach, Target, current_name, fault_name
 from chaos.records.lines import Field, Recorder, Tail
 
 FILE = "run.jsonl"
@@ -139,8 +139,7 @@ class RunRecord:
     load: str = ""  # the options that repeat it
     cores: int = 0  # of the runner's machine; 0: not recorded
     idle_cores: float = 0.0  # on average during the windows
-    baseline_kills_ms: tuple[float, ...] = ()  # the longest gap of the baseline's client after each kill of its server
-    baseline_downtimes_ms: tuple[float, ...] = ()  # its downtime after these kills
+    baseline_downtimes_ms: tuple[float, ...] = ()  # of the baseline's client, after each kill of its server
     faults: tuple[FaultRecord, ...] = ()
     windows: tuple[WindowRecord, ...] = ()
     left_out: tuple[str, ...] = ()  # faults that the hosts do not support, with reasons
@@ -183,10 +182,10 @@ def read_record(folder: Path) -> RunRecord:
         **over,
         "began_ns": traffic.get("t", 0),
         "ended_ns": over.get("t", 0),
+        "load": over.get("load", "").replace("--readers", "--crowd"),  # stored runs can have either name
         "masters": started.get("masters", "").split(),
         "router_hosts": dict(word.split("=") for word in started.get("doors", "").split()),
         "clients": [line["name"] for line in events["client"]],
-        "baseline_kills_ms": [line["ms"] for line in events["floor"]],
         "baseline_downtimes_ms": [line["downtime_ms"] for line in events["floor"] if "downtime_ms" in line],
         "faults": [_fault_fields(line) for line in faults.values()],
         "windows": [WindowRecord(end["number"], begins_ns[end["number"]], end["t"]) for end in events["window over"]],
@@ -209,4 +208,11 @@ def _fault_fields(line: Mapping[str, Any]) -> dict[str, Any]:
     def process(name: str) -> ProcessIdentity:
         return ProcessIdentity(*(line.get(f"{name}_{key}", 0) for key in ("pid", "incarnation", "term")))
 
-    return {**line, "before": process("before"), "after": process("after"), "baseline_wait_ms": line.get("bare_ms", 0)}
+    return {
+        **line,
+        "kind": current_name(line["kind"]),
+        "target": current_name(line["target"]),
+        "before": process("before"),
+        "after": process("after"),
+        "baseline_wait_ms": line.get("bare_ms", 0),
+    }

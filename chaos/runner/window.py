@@ -17,7 +17,6 @@ from chaos.faults.signals import sham
 from chaos.hosts.clock import HostClock, read_clock
 from chaos.hosts.remotes import RemoteError, Remotes
 from chaos.hosts.status import ClusterView, look
-from chaos.records.kinds import kind_name
 from chaos.records.plan import Plan, Step
 from chaos.records.record import FaultRecord, RunRecorder
 from chaos.runner.activity import Activity
@@ -86,7 +85,7 @@ class FaultWindow:
         has_time = time.monotonic() + KILL_SECONDS < begin + seconds
         if not self.baseline.kills or (has_time and self.baseline.kills < _BASELINE_KILLS):
             killed = self.baseline.kill()
-            self.recorder.write("floor", ms=killed.gap_ms, downtime_ms=killed.downtime_ms)
+            self.recorder.write("floor", downtime_ms=killed.downtime_ms)
         self.watch.sleep(begin + seconds - time.monotonic())
         if not fault.problem:
             self._wait_for_activity(recorded_ns, fault)
@@ -222,7 +221,7 @@ class FaultWindow:
         try:
             return retry(lambda: fault.revert(self.remotes, victim), _UNDO_SECONDS, RemoteError)
         except NotYet as e:
-            sentence = f"window {self.number}: the runner could not undo the fault {kind_name(fault.kind)} {e}"
+            sentence = f"window {self.number}: the runner could not undo the fault {fault.kind} {e}"
             try:
                 self.recorder.write("problem", sentence=sentence)
             finally:

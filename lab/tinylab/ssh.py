@@ -19,6 +19,7 @@ GREETING = b"SSH-2.0-"
 
 # Ansible and sns-chaos connect by address. They get only what it takes to log in, as with a user's own hosts.
 # `lab/hosts ssh` connects by name, and keeps its connection. The lab closes it when it stops the host.
+# Only commands outside the switch need the proxy. Under `lab/hosts exec`, sns-chaos therefore logs in with paramiko.
 CONFIG = """\
 Host h*
   ControlMaster auto
@@ -32,6 +33,7 @@ Host *
   IdentitiesOnly yes
   UserKnownHostsFile {state}/known_hosts
   StrictHostKeyChecking yes
+Match !exec "/usr/bin/test /proc/self/ns/net -ef {switch}"
   ProxyCommand /usr/bin/python3 -ISE {state}/dial.py {switch} %h %p
   ProxyUseFdpass yes
 """

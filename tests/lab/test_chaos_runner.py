@@ -1,12 +1,14 @@
 """The chaos runner logs in wherever ssh does, and its clock faults last. Both run on one host of a lab of their own."""
 
 import contextlib
+import ctypes
 import dataclasses
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from tinylab.network import CLONE_NEWNET
 
 from chaos.errors import CannotRun
 from chaos.faults import FAULTS, CannotInject, Victim
@@ -50,7 +52,16 @@ def remotes(root_file_systems: None) -> Iterator[Remotes]:
 
 
 @pytest.fixture
-def folder(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
+def inside(remotes: Remotes) -> Iterator[None]:
+    """Move this thread into the lab's network, where logins need no proxy."""
+    with open("/proc/thread-self/ns/net") as own, open(f"/run/netns/{STATE.name}") as switch:
+        assert ctypes.CDLL(None).setns(switch.fileno(), CLONE_NEWNET) == 0
+        yield
+        assert ctypes.CDLL(None).setns(own.fileno(), CLONE_NEWNET) == 0
+
+
+@pytest.fixture
+def folder(inside: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """A folder with the socket of an agent that has the lab's key, and with that key under other names."""
     folder = tmp_path_factory.mktemp("ssh")
     (folder / "key-lab").symlink_to(STATE / "id_ed25519")
@@ -68,10 +79,16 @@ def configured(remotes: Remotes, folder: Path, config: str, known_hosts: str) ->
     ca, host_key = remotes["h1"].run("cd /etc/ssh; cat ca.pub ssh_host_ed25519_key.pub").splitlines()
     (folder / "known").write_text(known_hosts.format(ca=ca, host_key=host_key) + "\n")
     (folder / "host.pub").write_text(host_key)
-    lab = [line for line in (STATE / "ssh_config").read_text().splitlines() if "Proxy" in line or "HostName" in line]
+    lab = [line for line in (STATE / "ssh_config").read_text().splitlines() if "HostName" in line]
     common = ("User lab", "HostKeyAlias box", "IdentitiesOnly yes", f"UserKnownHostsFile {folder}/known")
     (folder / "config").write_text("\n".join((*lab, *common, config.format(folder=folder))))
     return dataclasses.replace(HOST, ssh_arguments=("-F", f"{folder}/config"))
+
+
+def test_paramiko_logs_in_from_inside_the_lab_and_ssh_from_outside(remotes: Remotes, inside: None) -> None:
+    assert isinstance(remotes["h1"], ProgramRemote)
+    with contextlib.closing(open_remote(HOST)) as remote:
+        assert isinstance(remote, ParamikoRemote)
 
 
 @pytest.mark.parametrize(
@@ -114,33 +131,34 @@ def test_commands_run_side_by_side_despite_max_sessions(remotes: Remotes, folder
         running.close()
 
 
-@pytest.mark.parametrize("kind", [ParamikoRemote, ProgramRemote])
-def test_passwords_work_through_a_jump_host_and_reach_no_log(
-    remotes: Remotes, folder: Path, kind: type[Remote]
+@pytest.mark.parametrize(("address", "kind"), [("h1", ParamikoRemote), ("inner", ProgramRemote)])
+def test_passwords_work_directly_and_through_a_jump_host_and_reach_no_log(
+    remotes: Remotes, folder: Path, address: str, kind: type[Remote]
 ) -> None:
     host, password = configured(remotes, folder, KEY, KNOWN), "for this test"
     config = folder / "config"
-    config.write_text(f"Host inner\nHostName 127.0.0.1\nProxyJump h1\nProxyUseFdpass no\nHost *\n{config.read_text()}")
-    guest = dataclasses.replace(host, address="inner", user="guest", password=password, become_password=password)
-    with contextlib.closing(kind(guest)) as remote:
-        remote.check_root()
-        assert remote.as_root("id -un; cat; echo ${SSH_CONNECTION%% *}", seconds=60) == "root\n127.0.0.1\n"
+    config.write_text(f"Host inner\nHostName 127.0.0.1\nProxyJump h1\nHost *\n{config.read_text()}")
+    guest = dataclasses.replace(host, address=address, user="guest", password=password, become_password=password)
+    with contextlib.closing(open_remote(guest)) as remote:
+        assert isinstance(remote, kind)
+        user, client = remote.as_root("id -un; cat; echo ${SSH_CONNECTION%% *}", seconds=60).splitlines()
+        assert (user, client == "127.0.0.1") == ("root", address == "inner")
         sudo_log = remote.as_root("journalctl --all --identifier=sudo --grep='^ *guest :'", seconds=60)
     assert "id -un" in sudo_log
     assert password not in sudo_log
 
 
 def test_the_host_itself_undoes_a_clock_fault(remotes: Remotes) -> None:
-    fault, victim = FAULTS["clock-drift", "available"], Victim("h1", ProcessIdentity())
+    fault, victim = FAULTS["clock-drift", "leader"], Victim("h1", ProcessIdentity())
     fault.inject(remotes, victim, 600)
-    name = "sns-chaos-clock-drift-available"
+    name = "sns-chaos-clock-drift-leader"
     undo_twice = f"cp /run/sns-chaos/{name}.sh /run/again; systemctl start {name}.service; sh /run/again"
     remotes["h1"].as_root(f"{undo_twice}; systemctl stop {name}.timer", seconds=120)
     assert remotes["h1"].run("od -An -td8 /var/lib/lab-clock; ls /run/sns-chaos", seconds=60).split() == ["0"]
 
 
 def test_the_time_service_is_stopped_during_a_clock_fault(remotes: Remotes) -> None:
-    fault, victim = FAULTS["clock", "available"], Victim("h1", ProcessIdentity())
+    fault, victim = FAULTS["clock", "leader"], Victim("h1", ProcessIdentity())
     fault.inject(remotes, victim, 600)
     during = remotes["h1"].run("systemctl show -P ActiveState chrony")
     assert "s ahead" in fault.revert(remotes, victim)
@@ -148,7 +166,7 @@ def test_the_time_service_is_stopped_during_a_clock_fault(remotes: Remotes) -> N
 
 
 def test_a_clock_fault_that_another_program_corrects_does_not_count(remotes: Remotes) -> None:
-    fault, victim = FAULTS["clock", "available"], Victim("h1", ProcessIdentity())
+    fault, victim = FAULTS["clock", "leader"], Victim("h1", ProcessIdentity())
     fault.inject(remotes, victim, 600)
     remotes["h1"].as_root("dd if=/dev/zero of=/var/lib/lab-clock bs=8 count=1 conv=notrunc")
     with pytest.raises(CannotInject, match="another program corrected the clock"):

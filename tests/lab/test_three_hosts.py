@@ -110,7 +110,7 @@ def test_a_run_with_kills_and_lasting_faults_passes(lab: Lab, three: str, tmp_pa
 
 
 def test_hosts_undo_their_faults_when_the_runner_is_killed(lab: Lab, three: str, tmp_path: Path) -> None:
-    words = ("run", "-i", three, "--faults", "partition:available", "--windows", "1", "--window-seconds", "16")
+    words = ("run", "-i", three, "--faults", "partition:leader", "--windows", "1", "--window-seconds", "16")
     command = (REPOSITORY / "lab/hosts", "exec", CHAOS, *words, *PACE, "-o", str(tmp_path))
     with subprocess.Popen(command, cwd=REPOSITORY, stdout=subprocess.DEVNULL) as runner:
         try:

@@ -49,7 +49,7 @@ class Raw:
 def run(tmp_path_factory: pytest.TempPathFactory) -> tuple[Raw, str]:
     """Kill the leader twice, and then the router. Return the records, and what the runner has printed."""
     folder = tmp_path_factory.mktemp("first-screen") / "run"
-    steps = [{"kind": "kill", "target": t, "offset": 0.5, "choice": 0.0} for t in ("available", "available", "router")]
+    steps = [{"kind": "kill", "target": t, "offset": 0.5, "choice": 0.0} for t in ("leader", "leader", "router")]
     with pytest.MonkeyPatch.context() as patch:
         if os.getuid() == 0:
             patch.setattr(running, "USER_ID", _NAMELESS)
@@ -115,7 +115,7 @@ def test_the_chart_marks_the_downtime_and_each_kill_of_the_leader_has_its_steps(
     faults = json.loads((run[0].folder / "report.json").read_text())["faults"]
     assert page.value("document.querySelector('.picture').getBoundingClientRect().top") < _HEIGHT
     chart = page.value("document.querySelector('.picture').innerHTML")
-    assert all(f"{fault['probe_ms']['writes']:,.0f} ms" in chart for fault in faults)
+    assert all(f"{fault['downtime_ms']['writes']:,.0f} ms" in chart for fault in faults)
     for text in page.value("[...document.querySelectorAll('.fault')].map(e => e.innerText)")[:2]:
         assert re.search(r"Failover: .*was elected after .*a new post was acknowledged after", text)
     assert (page.errors, page.requests) == ([], [])
