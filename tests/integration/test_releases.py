@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Callable
 from contextlib import closing
 
+import grpc
 import pytest
 
 from bench.stub import channel_to
@@ -65,9 +66,22 @@ async def check_repetition(service: LocalCluster, master: str, recorded: release
     assert (sns_pb2.Outcome.Name(answer.outcome), answer.position) == (recorded.outcome, recorded.position), master
 
 
+async def check_unary_repetition(service: LocalCluster, master: str, recorded: releases.UnaryWrite) -> None:
+    async with opener_for_clients(service.ca, MASTER)(master) as channel:
+        call = channel.unary_unary(f"/tinysns.v1.Sns/{recorded.method}")
+        try:
+            reply = await call(bytes.fromhex(recorded.request), metadata=bearer(recorded.token), timeout=120)
+            found = "OK", reply.hex()
+        except grpc.aio.AioRpcError as e:
+            found = e.code().name, ""
+    assert found == (recorded.status, recorded.reply), (master, recorded.method)
+
+
 async def check_answers(service: LocalCluster, client: Client, release: str, *deleted_since: TimelinePost) -> None:
     """Compare with the recorded answers. Repeat writes first: the timelines then show if one took effect twice."""
     details, masters = releases.details(release), service.client_masters.values()
+    for write in details.unary:
+        await asyncio.gather(*(check_unary_repetition(service, master, write) for master in masters))
     for command in details.commands:
         await asyncio.gather(*(check_repetition(service, master, command) for master in masters))
     for post in details.keys:

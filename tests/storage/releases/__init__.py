@@ -19,6 +19,7 @@ Some releases have two clusters. From 0.3.0 on, each has a reader (h4) and delet
     0.8.0           the format of 0.7.0
     0.8.0-backup    as 0.7.0-unindexed. backup-0.8.0.db.xz is its backup, the first with a checksum
     0.9.0           the format of 0.8.0
+    0.9.0-unary     as 0.7.0-unindexed, with recorded unary writes and their replies
 
 record.py writes the files of a new release.
 """
@@ -37,7 +38,7 @@ from tinysns.client import Listing, TimelinePost
 RELEASES = (
     *("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys"),
     *("0.5.0", "0.5.0-commands", "0.6.0", "0.6.0-copying", "0.7.0", "0.7.0-unindexed", "0.8.0"),
-    *("0.8.0-backup", "0.9.0"),
+    *("0.8.0-backup", "0.9.0", "0.9.0-unary"),
 )
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
@@ -85,6 +86,17 @@ class Command:
 
 
 @dataclass(frozen=True)
+class UnaryWrite:
+    """A unary call with an idempotency key, and its result. Messages are in hexadecimal digits."""
+
+    method: str
+    request: str
+    token: str
+    status: str
+    reply: str
+
+
+@dataclass(frozen=True)
 class Details:
     """Answers that only some releases have recorded."""
 
@@ -96,6 +108,7 @@ class Details:
     level: int | None = None
     limit_posts: int | None = None
     commands: tuple[Command, ...] = ()
+    unary: tuple[UnaryWrite, ...] = ()
     unapplied: dict[str, tuple[int, int]] = field(default_factory=dict)  # by host: the end of its state and of its log
     copying: dict[str, int] = field(default_factory=dict)  # by host: the index of its unfinished checkpoint
     client_toml: str = ""  # with FOLDER for that of the cluster, and ROUTERS for its routers
