@@ -1,4 +1,4 @@
-"""Makes keyed posts and deletions for another process, with the library of release 0.4.0 or later.
+"""Makes keyed posts and deletions for another process, with the library of the previous release.
 
 Arguments: the CA file and the routers. It prints the path of the library, and then answers each line of its input.
 A line is JSON: the user, the token, a method of User, its argument, and its options.

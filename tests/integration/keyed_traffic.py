@@ -1,4 +1,4 @@
-"""Authors that post with keys and delete without a pause, through this library and an earlier one."""
+"""Authors that post with keys and delete without a pause, through this library and the previous one."""
 
 import asyncio
 import json
@@ -9,10 +9,10 @@ from pathlib import Path
 from random import Random
 from subprocess import PIPE
 
-from tests.integration import earlier_releases
+from tests.integration import previous_release
 from tests.integration.subscribers import SECONDS, Post, plain
 from tests.waiting import until
-from tinysns.client import Client, Indefinite, Timeline
+from tinysns.client import Client, Timeline
 from tinysns.local.local_cluster import LocalCluster
 
 PROGRAM = Path(__file__).with_name("keyed_program.py")
@@ -34,7 +34,7 @@ class EarlierLibrary:
 
 @asynccontextmanager
 async def earlier_library(service: LocalCluster, code: Path) -> AsyncIterator[EarlierLibrary]:
-    command = (earlier_releases.python(), "-P", PROGRAM, service.ca, *service.client_routers)
+    command = (previous_release.python(), "-P", PROGRAM, service.ca, *service.client_routers)
     environment = os.environ | {"PYTHONPATH": str(code)}
     process = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, env=environment)
     try:
@@ -57,7 +57,6 @@ class KeyedTraffic:
         self._deleted = set[int]()
         self._received, self._received_deletions = list[Post](), set[int]()
         self._rounds, self._is_stopping = 0, False
-        self.unknown_outcomes = 0
 
     async def run(self) -> None:
         await self._author.login()
@@ -98,13 +97,14 @@ class KeyedTraffic:
         positions = [await self._earlier_post(texts[0])]
         answers = await asyncio.gather(
             self._author.post(texts[1], key=texts[1]),
-            *map(self._delete, targets[1:]),
+            *map(self._author.delete_post, targets[1:]),
             self._author.post(texts[2]),
         )
         positions += [answers[0], answers[-1]]
-        for target in targets[:1]:  # release 0.4.0 can return False for a post that it has deleted
-            await self._earlier.call(name, self._token, "delete_post", target)
-            await self._delete(target, exists=False)
+        assert all(answers[1:-1]), "each deletion finds its post"
+        for target in targets[:1]:
+            assert await self._earlier.call(name, self._token, "delete_post", target)
+            assert not await self._author.delete_post(target)
         posts = [Post(position, name, text) for position, text in zip(positions, texts, strict=True)]
         self._posts += posts
         self._keyed += posts[:2]
@@ -120,13 +120,3 @@ class KeyedTraffic:
 
     async def _earlier_post(self, text: str) -> int:
         return await self._earlier.call(self._author.name, self._token, "post", text, key=text)
-
-    async def _delete(self, position: int, *, exists: bool = True) -> None:
-        true_answers = {exists}
-        while True:
-            try:
-                assert await self._author.delete_post(position) in true_answers
-                return
-            except Indefinite:
-                self.unknown_outcomes += 1
-                true_answers.add(False)

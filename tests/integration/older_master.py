@@ -1,8 +1,9 @@
-"""A master that reports the status of release 0.2.0 while the file OLDER is beside its settings."""
+"""A master that reports a release of the previous level while the file OLDER is beside its settings."""
 
 import sys
 from pathlib import Path
 
+from tinysns.domain import levels
 from tinysns.master.__main__ import main
 from tinysns.master.master_service import MasterService
 
@@ -16,7 +17,7 @@ if __name__ == "__main__":
     def status(self):
         found = current(self)
         if Path(sys.argv[1]).with_name(OLDER).exists():
-            found.deletes_posts, found.retention_posts, found.level, found.release_level = False, 0, 0, 0
+            found.release_level = levels.NEWEST - 1
         return found
 
     MasterService._status = status

@@ -1,4 +1,4 @@
-"""Posts numbers and prints a live timeline, with the part of the library that all releases from 0.2.0 on have.
+"""Posts numbers and prints a live timeline, with the library of the previous release.
 
 Arguments: the CA file and the routers. It posts until its standard input ends.
 It prints the path of the library, a line for each post of the timeline, and finally the number of its posts.

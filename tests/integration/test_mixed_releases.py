@@ -1,4 +1,4 @@
-"""Libraries and servers of different releases deliver each post once and in order, through a kill of the leader."""
+"""Libraries and servers one release apart deliver each post once and in order, through a kill of the leader."""
 
 import asyncio
 import os
@@ -9,9 +9,9 @@ from subprocess import PIPE
 
 import pytest
 
-from tests.integration.earlier_releases import COMMITS, assert_runs, library, neighbours, python, servers
 from tests.integration.options import QUICK_ELECTIONS, UNPATCHED
 from tests.integration.posting_program import LAST
+from tests.integration.previous_release import VERSION, assert_runs, library, python, servers
 from tinysns.client import Refusal, User
 from tinysns.local.local_cluster import LocalCluster, until
 
@@ -22,11 +22,8 @@ POSTS = 100  # of each author, before and after the kill
 AS_RELEASED = UNPATCHED | {"settings": {"master": QUICK_ELECTIONS}}  # the checks hold with any leader
 
 
-@pytest.mark.parametrize("release", COMMITS)
-async def test_an_earlier_library_works_with_these_servers(
-    make_service: Callable[..., LocalCluster], release: str
-) -> None:
-    code = library(release)
+async def test_the_previous_library_works_with_these_servers(make_service: Callable[..., LocalCluster]) -> None:
+    code = library()
     service = make_service(**AS_RELEASED)
     service.start()
     await service.ready()
@@ -76,18 +73,17 @@ class Poster:
                 self.received.append(post.text)
 
 
-@pytest.mark.parametrize("release", neighbours())
-async def test_this_library_works_with_earlier_servers(
-    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, release: str
+async def test_this_library_works_with_the_previous_servers(
+    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     program = tmp_path_factory.mktemp("release") / "python"
-    program.write_text(f'#!/bin/sh\nPYTHONPATH={servers(release)} exec {python()} "$@"\n')
+    program.write_text(f'#!/bin/sh\nPYTHONPATH={servers()} exec {python()} "$@"\n')
     program.chmod(0o755)
     service = make_service(python=program, **AS_RELEASED)
     service.start()
     await service.ready()
     for name in service.names:
-        await assert_runs(service, name, release)
+        await assert_runs(service, name, VERSION)
 
     async def have_received(counts: list[int]) -> bool:
         return all(len(poster.received) >= count for poster, count in zip(posters, counts, strict=True))

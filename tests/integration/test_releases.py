@@ -77,22 +77,24 @@ async def check_unary_repetition(service: LocalCluster, master: str, recorded: r
     assert found == (recorded.status, recorded.reply), (master, recorded.method)
 
 
-async def check_answers(service: LocalCluster, client: Client, release: str, *deleted_since: TimelinePost) -> None:
-    """Compare with the recorded answers. Repeat writes first: the timelines then show if one took effect twice."""
-    details, masters = releases.details(release), service.client_masters.values()
+async def repeat_writes(service: LocalCluster, client: Client, details: releases.Details) -> None:
+    """Compare with the recorded answers. The timelines show afterwards if a write took effect twice."""
+    masters = service.client_masters.values()
     for write in details.unary:
         await asyncio.gather(*(check_unary_repetition(service, master, write) for master in masters))
     for command in details.commands:
         await asyncio.gather(*(check_repetition(service, master, command) for master in masters))
     for post in details.keys:
-        author = client.user(post.author, token=post.token)
-        for _ in range(2):  # the first write goes alone; from level 5 on, the second one is numbered
-            assert await author.post(post.texts, key=post.key) == post.position
+        assert await client.user(post.author, token=post.token).post(post.texts, key=post.key) == post.position
         async with channel_to(masters, service.ca) as channel:
             request = sns_pb2.CreatePostRequest(author=post.author, texts=post.texts, key=post.key)
             assert (await SnsStub(channel).CreatePost(request, metadata=bearer(post.token))).position == post.position
     for name, token in details.sign_ups:
         await client.user(name, token=token).register(token, new=True)  # only a repetition is not refused
+
+
+async def check_reads(service: LocalCluster, client: Client, release: str, *deleted_since: TimelinePost) -> None:
+    details, masters = releases.details(release), service.client_masters.values()
     for name, user in releases.users(release).items():
         await (check_that_only_its_token_opens if user.token else check_user)(service, client, name, user)
     for author, posts in releases.posts_by_author(release).items():
@@ -127,18 +129,16 @@ async def check_client_toml(service: LocalCluster, release: str, monkeypatch: py
 
 
 async def post_and_delete(service: LocalCluster, client: Client, release: str) -> list[TimelinePost]:
-    """Check that posts survive a kill, and can be deleted, at the level of the release. Return the posts."""
+    """Post at the level of the release, raise the level, and delete the posts while a host is down. Return them."""
     timeline = releases.users(release)["u1"].timeline  # u1 follows u3
     await client.user("u3").post(["first", "second"])
     first, second = await client.history("u1", timeline[-1].position)
     assert [(post.author, post.text) for post in (first, second)] == [("u3", "first"), ("u3", "second")]
+    await members.raise_level(service.routers, 120, service.to_master)
+    await repeat_writes(service, client, releases.details(release))
     restarted = await service.leader()
-    if release >= "0.3.0":
-        service.kill_host(restarted)
-    else:
-        service.kill_master(restarted)  # a deletion needs all voters
-        await service.leader()
-    assert await client.delete_post("u3", first.position)
+    service.kill_host(restarted)
+    assert await client.user("u3").delete_post(first.position)
     service.revive_host(restarted)
     await service.leader()
     assert await client.history("u1", only=(service.client_masters[restarted],)) == [*timeline, second]
@@ -164,27 +164,27 @@ async def test_data_of_an_earlier_release_is_served_whole(
     if details.client_toml:
         await check_client_toml(service, release, monkeypatch)
     async with service.client() as client:
-        await check_answers(service, client, release)
+        await check_reads(service, client, release)
         await check_states(service, details, details.level)
         deleted = await post_and_delete(service, client, release)
 
-    await members.raise_level(service.routers, 120, service.to_master)
     for host in service.names:
         service.kill_master(host)
     await service.ready()
     async with service.client() as client:
-        await check_answers(service, client, release, *deleted)
-        session = client.session()
-        await session.login("newcomer")
-        await session.follow("newcomer", "u3")
-        await session.post("u3", ["written at the new level"])
+        await repeat_writes(service, client, details)
+        await check_reads(service, client, release, *deleted)
+        newcomer = client.user("newcomer")
+        await newcomer.login()
+        await newcomer.follow("u3")
+        await client.user("u3").post("written at the new level")
         (new,) = await client.history("newcomer")
         assert (new.author, new.text) == ("u3", "written at the new level")
         assert await client.history("u1", releases.users(release)["u1"].timeline[-1].position) == [new]
     await check_states(service, details, levels.NEWEST)
 
 
-async def test_data_of_0_2_0_needs_all_voters_for_a_deletion_until_its_level_rises(
+async def test_old_data_refuses_deletions_and_keys_until_all_members_let_its_level_rise(
     make_service: Callable[..., LocalCluster], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     service = make_service(len(releases.HOSTS), run_master=OLDER_MASTER)
@@ -193,32 +193,32 @@ async def test_data_of_0_2_0_needs_all_voters_for_a_deletion_until_its_level_ris
     await service.ready()
     leader = await service.leader()
     standby = next(name for name in reversed(service.names) if name != leader)
-    first, second, *_ = (post for post in releases.users("0.2.0")["u1"].timeline if post.author == "u3")
+    timeline = releases.users("0.2.0")["u1"].timeline
+    post = next(post for post in timeline if post.author == "u3")
 
     async def raise_level() -> None:
         await members.raise_level([service.router], 120, service.to_master)
 
-    async with service.client() as client:
-        (service.folder / standby / OLDER).touch()
-        with pytest.raises(UpgradeNeeded, match=standby):
-            await client.delete_post(first.author, first.position)
-        with pytest.raises(Definite, match=f"{standby} runs an older release"):
+    (service.folder / standby / OLDER).touch()
+    with pytest.raises(UpgradeNeeded, match=f"{standby} runs an older release"):
+        await raise_level()
+    (service.folder / standby / OLDER).unlink()
+    service.stop_slave(standby)
+    with monkeypatch.context() as hasty:
+        hasty.setattr(retry, "_WAITING_SHARE", 0.0)
+        with pytest.raises(Definite, match=f"{standby} does not answer"):
             await raise_level()
-        (service.folder / standby / OLDER).unlink()
 
-        service.stop_slave(standby)
-        async with service.client() as hasty:
-            monkeypatch.setattr(retry, "_WAITING_SHARE", 0.0)
-            with pytest.raises(Definite, match=f"{standby} does not answer"):
-                await hasty.delete_post(first.author, first.position)
-            with pytest.raises(Definite, match=f"{standby} does not answer"):
-                await raise_level()
-            monkeypatch.undo()
-        assert first in await client.history("u1")
-        deleting = asyncio.ensure_future(client.delete_post(first.author, first.position))
+    async with service.client() as client:
+        author = client.user("u3")
+        with pytest.raises(Definite, match=r"finish_upgrade\.yml"):
+            await author.delete_post(post.position)
+        with pytest.raises(Definite, match=r"finish_upgrade\.yml"):
+            await author.post("with a key", key="key")
+        assert await client.history("u1") == timeline
+
         service.revive(standby)
-        assert await deleting
-
         await raise_level()
         service.stop_slave(standby)
-        assert await client.delete_post(second.author, second.position)
+        assert await author.delete_post(post.position)
+        assert await author.post("with a key", key="key") == await author.post("with a key", key="key")

@@ -1,4 +1,4 @@
-"""The hosts of an earlier release are upgraded one by one, rolled back, and upgraded again, while clients write."""
+"""The hosts of the previous release are upgraded one by one, rolled back, and upgraded again, while clients write."""
 
 import asyncio
 from collections.abc import Callable
@@ -10,13 +10,14 @@ import pytest
 
 from tests import waiting
 from tests.integration.checks import compared_again, digests_agree, status_of
-from tests.integration.earlier_releases import assert_runs, neighbours, python, servers
 from tests.integration.keyed_traffic import KeyedTraffic, earlier_library
 from tests.integration.options import UNPATCHED
+from tests.integration.previous_release import VERSION as PREVIOUS
+from tests.integration.previous_release import assert_runs, python, servers
 from tests.integration.test_releases import limit_is_stored
 from tests.integration.traffic import Traffic
 from tinysns import __version__
-from tinysns.client import Client, Definite, Indefinite
+from tinysns.client import Client, Indefinite
 from tinysns.domain import levels
 from tinysns.local.keeper import HOST_VARIABLE
 from tinysns.local.local_cluster import LocalCluster, until
@@ -27,22 +28,13 @@ from tinysns.wire.v1.master_pb2 import LEADER, MasterStatus
 pytestmark = [pytest.mark.cluster, pytest.mark.git, pytest.mark.programs]
 
 LIMIT = 100
-LEVELS = {
-    "0.3.0": levels.REMOVALS,
-    "0.4.0": levels.ONE_LIMIT,
-    "0.5.0": levels.ALL_NUMBERED,
-    "0.6.0": levels.ALL_NUMBERED,
-    "0.7.0": levels.ALL_NUMBERED,
-    "0.8.0": levels.ALL_NUMBERED,
-}
-BELOW_NEWEST_LEVEL = "0.4.0"  # the last release whose upgrade raises the level
 
 
 class Hosts:
-    """A cluster that the `earlier` release creates. A host runs the code in its folder `release`, if it has one."""
+    """A cluster that the previous release creates. A host runs the code in its folder `release`, if it has one."""
 
-    def __init__(self, make_service: Callable[..., LocalCluster], folder: Path, earlier: str, **options: Any) -> None:
-        self._earlier, self.code = earlier, servers(earlier)
+    def __init__(self, make_service: Callable[..., LocalCluster], folder: Path, **options: Any) -> None:
+        self.code = servers()
         (folder / "release").symlink_to(self.code)
         program = folder / "python"
         program.write_text(f'#!/bin/sh\nPYTHONPATH=${{{HOST_VARIABLE}:-{folder}}}/release exec {python()} "$@"\n')
@@ -57,7 +49,7 @@ class Hosts:
         self.service.kill_host(name)
         link = self.service.folder / name / "release"
         link.unlink(missing_ok=True)
-        if release == self._earlier:
+        if release == PREVIOUS:
             link.symlink_to(self.code)
         self.service.revive_host(name)
 
@@ -131,32 +123,31 @@ class Author:
         await until(has_posted, f"{wanted} posts", 600)
 
 
-@pytest.mark.parametrize("earlier", neighbours())
 async def test_masters_of_two_releases_lead_each_other_exchange_snapshots_and_roll_back(
-    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, earlier: str
+    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     """After each block, `Traffic` checks that every master has each acknowledged post once, and the same state."""
     settings = {"master": {"consensus": {"keep_entries": 10, "compact_every_entries": 20}}}
-    hosts = Hosts(make_service, tmp_path_factory.mktemp("earlier"), earlier, settings=settings)
+    hosts = Hosts(make_service, tmp_path_factory.mktemp("previous"), settings=settings)
     service = hosts.service
     await service.ready()
     async with service.client() as client:  # the snapshots then have further kinds of rows
         eve = client.user("eve")
         await eve.login()
         await eve.register("a token that protects eve")
-        await eve.post("kept", key="a key" if LEVELS[earlier] >= levels.ONE_LIMIT else "")
+        await eve.post("kept", key="a key")
         assert await eve.delete_post(await eve.post("deleted"))
 
     async def assert_releases(*releases: str) -> None:
         for name, release in zip(service.names, releases, strict=True):
             await assert_runs(service, name, release)
 
-    first = "h2"  # handovers reach it in every release: by the order of succession, and by the lowest node id
+    first = "h2"  # handovers reach it by the order of succession
     async with Traffic(service) as traffic:
         await hosts.install_with_snapshot(first, __version__, traffic)
-        await assert_releases(earlier, __version__, earlier)  # only the earlier release can have sent the snapshot
+        await assert_releases(PREVIOUS, __version__, PREVIOUS)  # only the previous release can have sent the snapshot
         await hosts.lead_with(__version__, traffic)
-        leader = await hosts.lead_with(earlier, traffic)
+        leader = await hosts.lead_with(PREVIOUS, traffic)
         service.kill_host(leader)
         await traffic.goes_on()  # the election and each commit need a master of each release
         await hosts.install(leader, __version__, kill=True)
@@ -165,7 +156,7 @@ async def test_masters_of_two_releases_lead_each_other_exchange_snapshots_and_ro
 
     (last,) = set(service.names) - {first, leader}
     async with Traffic(service) as traffic:
-        await hosts.install_with_snapshot(last, earlier, traffic)
+        await hosts.install_with_snapshot(last, PREVIOUS, traffic)
         for name in (leader, first):  # only this release can have sent the snapshot
             await assert_runs(service, name, __version__)
 
@@ -175,7 +166,7 @@ async def test_masters_of_two_releases_lead_each_other_exchange_snapshots_and_ro
         written = await hosts.status(first)
         for name in (leader, first):
             service.kill_host(name)
-        hosts.restart(first, earlier)
+        hosts.restart(first, PREVIOUS)
 
         async def knows_its_term() -> bool:  # a status has the term 0 until the member's first event
             return (await hosts.status(first)).term > 0
@@ -185,58 +176,39 @@ async def test_masters_of_two_releases_lead_each_other_exchange_snapshots_and_ro
         assert 1 < opened.first_index < opened.last_index
         assert opened.last_index >= written.commit_index
         assert opened.term >= written.term
-        hosts.restart(leader, earlier)
+        hosts.restart(leader, PREVIOUS)
         await traffic.goes_on()
-        await hosts.install(last, earlier, kill=True)
-        await assert_releases(earlier, earlier, earlier)
+        await hosts.install(last, PREVIOUS, kill=True)
+        await assert_releases(PREVIOUS, PREVIOUS, PREVIOUS)
 
 
-@pytest.mark.parametrize("earlier", neighbours(BELOW_NEWEST_LEVEL))
 async def test_a_cluster_with_a_limit_keeps_its_posts_through_upgrade_and_rollback(
-    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory, earlier: str
+    make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     settings = {"master": {"retention_posts": LIMIT}}
-    hosts = Hosts(make_service, tmp_path_factory.mktemp("earlier"), earlier, settings=settings)
-    service, level_rises = hosts.service, LEVELS[earlier] < levels.NEWEST
+    hosts = Hosts(make_service, tmp_path_factory.mktemp("previous"), settings=settings)
+    service = hosts.service
     await service.ready()
     await limit_is_stored(service, LIMIT)
-
-    async def install(name: str, release: str) -> None:
-        await hosts.install(name, release)
-        await author.posts(LIMIT // 4)
 
     async with service.client() as client, asyncio.TaskGroup() as tasks:
         author = Author(client)
         posting = tasks.create_task(author.post_forever())
         await author.posts(2 * LIMIT + 10)
-        for release in (__version__, earlier, __version__):
-            await install("h1", release)
-            if level_rises:
-                with pytest.raises(Definite):
-                    await hosts.raise_level()
-            await install("h2", release)
-            await install("h3", release)
+        for release in (__version__, PREVIOUS, __version__):
+            for name in service.names:
+                await hosts.install(name, release)
+                await author.posts(LIMIT // 4)
         await hosts.raise_level()
         await author.posts(LIMIT)
         posting.cancel()
     await digests_agree(service)
-    if not level_rises:
-        return
-
-    service.stop_slave("h3")
-    hosts.restart("h3", earlier)
-
-    async def refuses_the_data() -> bool:
-        return f"the state has schema version {levels.NEWEST}" in (service.folder / "h3.log").read_text()
-
-    await until(refuses_the_data, "the earlier release refuses to start")
 
 
 async def test_keys_and_deletions_take_effect_once_through_upgrade_and_rollback(
     make_service: Callable[..., LocalCluster], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    earlier = BELOW_NEWEST_LEVEL
-    hosts = Hosts(make_service, tmp_path_factory.mktemp("earlier"), earlier)
+    hosts = Hosts(make_service, tmp_path_factory.mktemp("previous"))
     service = hosts.service
     await service.ready()
 
@@ -249,20 +221,16 @@ async def test_keys_and_deletions_take_effect_once_through_upgrade_and_rollback(
             for one in traffic:
                 tasks.create_task(one.run())
             await traffic_goes_on()
-            for release, kill in ((__version__, False), (earlier, True), (__version__, True)):
+            for release, kill in ((__version__, False), (PREVIOUS, True), (__version__, True)):
                 for name in service.names:
                     await hosts.install(name, release, kill=kill)
                     await traffic_goes_on()
-                assert await hosts.levels() == {LEVELS[earlier]}
 
             await hosts.raise_level()
-            await traffic_goes_on()
-            unknown_outcomes = [one.unknown_outcomes for one in traffic]
             await hosts.install(await service.leader(), __version__, kill=True)
             await traffic_goes_on()
             for one in traffic:
                 one.stop()
-        assert [one.unknown_outcomes for one in traffic] == unknown_outcomes, "at this level, each deletion is answered"
         for one in traffic:
             await asyncio.gather(*map(one.check_master, service.client_masters.values()))
     await digests_agree(service)

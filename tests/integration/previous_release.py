@@ -1,6 +1,6 @@
-"""Earlier releases from the repository: their Python code, and the native member that their own sources compile to.
+"""The previous release from the repository: its Python code, and the native member that its own sources compile to.
 
-Each stays in build/earlier-releases for later runs.
+It stays in build/previous-release for later runs.
 """
 
 import io
@@ -19,52 +19,39 @@ from tests import pythons
 from tinysns import __version__
 from tinysns.local.local_cluster import LocalCluster
 
-COMMITS = {
-    "0.2.0": "c9334e7",
-    "0.3.0": "909b368e",
-    "0.4.0": "58319429",
-    "0.5.0": "518d9cc1",
-    "0.6.0": "80bfb6b1",
-    "0.7.0": "197c15ee",
-    "0.8.0": "e02ef3b8",
-}
-# An upgrade from these needs no stop: see OLDEST_NEIGHBOUR in describe_host.py.
-NEIGHBOURS = ("0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0")
-_FOLDER = pythons.ROOT / "build/earlier-releases"
+VERSION, COMMIT = "0.9.0", "eb132643"
+_FOLDER = pythons.ROOT / "build/previous-release"
 _FILTER = {"filter": "data"} if hasattr(tarfile, "data_filter") else {}  # from Python 3.11.4 on
 
 
-def neighbours(*also_in_ci: str) -> list[object]:
-    """Return NEIGHBOURS as parameters of a test. Only the previous release and these are not in the tier `long`."""
-    in_ci = (NEIGHBOURS[-1], *also_in_ci)
-    return [pytest.param(one, marks=() if one in in_ci else pytest.mark.tier("long")) for one in NEIGHBOURS]
-
-
 def python() -> Path:
-    """Return a Python for the earlier releases. Some of them cannot be imported by the newest one."""
+    """Return a Python for the previous release, which may not support the newest one."""
     return pythons.environment(pythons.OLDEST) / "python"
 
 
-def library(release: str) -> Path:
-    """Return the release's `src`, for PYTHONPATH. Skip the test if the checkout lacks its commit."""
-    commit = COMMITS[release]
-    root = _FOLDER / commit
+def extract(folder: Path, *paths: str) -> None:
+    """Write these paths of the release into the folder. Skip the test if the checkout lacks its commit."""
+    archive = subprocess.run(("git", "archive", COMMIT, *paths), cwd=pythons.ROOT, capture_output=True)
+    if archive.returncode:
+        pytest.skip(f"this checkout lacks commit {COMMIT}")
+    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
+        files.extractall(folder, **_FILTER)
+
+
+def library() -> Path:
+    """Return the release's `src`, for PYTHONPATH."""
+    root = _FOLDER / COMMIT
     with pythons.only_installer(root):
         if not root.exists():
-            command = ("git", "archive", commit, "src", "native", ".cargo")
-            archive = subprocess.run(command, cwd=pythons.ROOT, capture_output=True)
-            if archive.returncode:
-                pytest.skip(f"this checkout lacks commit {commit}")
             unfinished = root.with_suffix(".unfinished")
-            with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-                files.extractall(unfinished, **_FILTER)
+            extract(unfinished, "src", "native", ".cargo")
             unfinished.rename(root)
     return root / "src"
 
 
-def servers(release: str) -> Path:
+def servers() -> Path:
     """Return the release's `src` with its native member, which the first call compiles."""
-    source = library(release)
+    source = library()
     with pythons.only_installer(_FOLDER / "target"):
         if not (source / member.MEMBER.name).exists():
             _compile(source.parent, _FOLDER / "target")
@@ -74,7 +61,7 @@ def servers(release: str) -> Path:
 async def assert_runs(service: LocalCluster, name: str, release: str) -> None:
     """Assert that the master of this host runs the Python code of the release, and has loaded no other member."""
     status = await service.master_status(name, 60)
-    source = member.MEMBER.parent if release == __version__ else _FOLDER / COMMITS[release] / "src"
+    source = member.MEMBER.parent if release == __version__ else _FOLDER / COMMIT / "src"
     assert (status.release, _loaded_members(status.pid)) == (release, {source.resolve() / member.MEMBER.name})
 
 
