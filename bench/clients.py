@@ -8,7 +8,6 @@ import asyncio
 import contextlib
 import gc
 import os
-import random
 import time
 from abc import ABC, abstractmethod
 from collections import defaultdict
@@ -16,23 +15,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-import grpc
-
 from bench.crowd.graph import STAR, fan
-from bench.http2 import Connection
 from bench.results import Lost
 from chaos.traffic.course_clients import CourseUser
 from tinysns.client import Client, Limits
 from tinysns.local.local_cluster import HOWEVER_SLOW
-from tinysns.rpc import calls
-from tinysns.rpc.channels import Opener, open_channel
-from tinysns.rpc.tls import MASTER, opener_for_clients
+from tinysns.rpc.channels import open_channel
 from tinysns.runtime.tasks import EXIT_CRASH, Tasks
-from tinysns.wire.v1.router_pb2 import RouteRequest
-from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
-
-TIMELINE = "/tinysns.v1.Sns/Timeline"
-_FIRST_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.05, 1.0  # the limits of a random pause after repeated failures
 
 
 def number_of(text: str) -> int:
@@ -91,10 +80,6 @@ class Crowd(ABC):
         gc.freeze()  # a collection in a process with thousands of clients would count as a wait
         return self._arrivals
 
-    async def take_counts(self) -> dict[str, float]:
-        """Return what the clients have counted since the last call."""
-        return {}
-
     @abstractmethod
     async def _read(self, index: int, cursor: int) -> None:
         """Run client number `index`: pass the text of each post after `cursor` to `_receive`, for ever."""
@@ -136,18 +121,6 @@ class LibraryCrowd(Crowd):
                 self._receive(index, post.text)
 
 
-class SharedCrowd(LibraryCrowd):
-    """All timelines share one client, as in a web server."""
-
-    async def _open_all(self, cursor: int) -> None:
-        self._clients.append(await Client(self._routers, ca=self._ca, limits=self._LIMITS).connect())
-        await super()._open_all(cursor)
-
-    async def _read(self, index: int, cursor: int) -> None:
-        async for post in self._clients[0].timeline(self._user_of(index), cursor):
-            self._receive(index, post.text)
-
-
 class CourseCrowd(Crowd):
     """Course clients, which use the router."""
 
@@ -159,81 +132,3 @@ class CourseCrowd(Crowd):
         async with open_channel(self._router) as channel:
             async for message in await CourseUser(channel, fan(index)).open_timeline():
                 self._receive(index, message.msg)
-
-
-class GrpcCrowd(Crowd):
-    """Each client makes one timeline call to this server, on a channel of its own.
-
-    With a `ca`, the channels are like those of the library. Without one, they are like those of course clients.
-    """
-
-    _AT_ONCE = 4  # as in LibraryCrowd
-
-    def __init__(self, address: str, ca: Path | None) -> None:
-        super().__init__()
-        self._address = address
-        self._open: Opener = opener_for_clients(ca, MASTER) if ca else open_channel
-
-    async def _read(self, index: int, cursor: int) -> None:
-        async with self._open(self._address) as channel:
-            async for message in calls.timeline(channel)(TimelineRequest(user=fan(index), after_position=cursor)):
-                for post in message.posts:
-                    self._receive(index, post.text)
-
-
-class CheapCrowd(Crowd):
-    """Each client has one connection without TLS, and asks for no heartbeats.
-
-    Each begins at a random master of the route's `spread`, or else at the server `first`. If a call ends with a
-    RetryInfo, its client waits for so long and calls again. Otherwise, it continues from its cursor on another live
-    master, chosen at random. All clients share one watch of the `router`; without one, there is no other server.
-    """
-
-    def __init__(self, first: str, router: str = "") -> None:
-        super().__init__()
-        self._first, self._live, self._spread = first, [first], list[str]()
-        self._openings = self._refusals = 0
-        if router:
-            self._tasks.start("watch the route", self._watch(router))
-
-    async def take_counts(self) -> dict[str, float]:
-        counts: dict[str, float] = {"openings": self._openings, "of them told to wait": self._refusals}
-        self._openings = self._refusals = 0
-        return counts
-
-    async def _watch(self, router: str) -> None:
-        async with open_channel(router) as channel:
-            while True:
-                with contextlib.suppress(grpc.aio.AioRpcError):  # the last route stays in use
-                    async for route in calls.watch_route(channel)(RouteRequest()):
-                        self._live = [a for a in (route.primary, *route.backups) if a and a not in route.dead]
-                        self._spread = [*route.spread]
-                await asyncio.sleep(_MAX_PAUSE_SECONDS)
-
-    async def _read(self, index: int, cursor: int) -> None:
-        request = TimelineRequest(user=fan(index), after_position=cursor, heartbeat_ms=0)
-        address, failures = random.choice(self._spread or [self._first]), 0
-        while True:
-            before = request.after_position
-            with contextlib.suppress(OSError):  # no master listens there
-                await self._read_from(address, index, request)
-            failures = 0 if request.after_position > before else failures + 1
-            if failures:
-                await asyncio.sleep(random.random() * min(_MAX_PAUSE_SECONDS, _FIRST_PAUSE_SECONDS * 2**failures))
-            address = random.choice([other for other in self._live if other != address] or [address])
-
-    async def _read_from(self, address: str, index: int, request: TimelineRequest) -> None:
-        def on_message(message: bytes) -> None:
-            for post in Posts.FromString(message).posts:
-                request.after_position = post.position
-                self._receive(index, post.text)
-
-        host, _, port = address.rpartition(":")
-        _, connection = await asyncio.get_running_loop().create_connection(Connection, host, int(port))
-        with contextlib.closing(connection):
-            while True:
-                self._openings += 1
-                if not (retry_seconds := await connection.call(TIMELINE, request.SerializeToString(), on_message)):
-                    return
-                self._refusals += 1
-                await asyncio.sleep(retry_seconds)

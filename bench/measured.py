@@ -1,4 +1,4 @@
-"""The cluster to measure: a deployed one, or four hosts on this machine with the servers of any checkout."""
+"""The cluster to measure: a deployed one, or hosts on this machine with the servers of any checkout."""
 
 import asyncio
 import contextlib
@@ -6,12 +6,11 @@ import os
 import signal
 import socket
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from pathlib import Path
 
 import grpc
 
-from bench import freezable_master
 from bench.checkout import Checkout
 from chaos.errors import CannotRun
 from chaos.hosts.inventory import Inventory, InventoryHost
@@ -41,10 +40,6 @@ class BenchCluster:
     def __init__(self, remotes: Remotes) -> None:
         self.remotes, self.inventory = remotes, remotes.inventory
 
-    def running(self) -> contextlib.AbstractContextManager[None]:
-        """Let the cluster run during a `with` block. A deployed one always runs. Raises CannotRun, CannotStart."""
-        return contextlib.nullcontext()
-
     def wait_healthy(self) -> ClusterView:
         """Wait until the cluster is healthy, and return its status. Raises CannotRun."""
         try:
@@ -72,38 +67,21 @@ class BenchCluster:
 
         complete(work())
 
-    def pids(self) -> dict[str, int]:
-        """Return the pids on this machine by name: "leader", "standby 1" (`standby()`), "slave h1", "router" ..."""
-        return {}
-
-    def logs(self) -> dict[str, Path]:
-        """Return the log file of each host, if it is on this machine. It contains the lines of slave and master."""
-        return {}
-
 
 @contextlib.contextmanager
-def take_cluster(inventory: Inventory, *, deployed: bool = True) -> Iterator[BenchCluster]:
-    """Log in to the hosts, and lock their cluster unless it is not `deployed` yet. Raises CannotRun."""
-    with contextlib.ExitStack() as stack:
-        remotes = stack.enter_context(Remotes(inventory))
-        if deployed:
-            # The inventory must allow this: benchmarks fill the cluster with posts, and stop its router and leaders.
-            check_healthy(inventory, _REACHED_SECONDS)
-            stack.enter_context(ClusterLock(remotes))
-        yield BenchCluster(remotes)
+def take_cluster(inventory: Inventory) -> Iterator[BenchCluster]:
+    """Log in to the hosts, and lock their cluster. Raises CannotRun."""
+    with Remotes(inventory) as remotes:
+        # The inventory must allow this: benchmarks fill the cluster with posts, and stop its router and leaders.
+        check_healthy(inventory, _REACHED_SECONDS)
+        with ClusterLock(remotes):
+            yield BenchCluster(remotes)
 
 
 class Local(BenchCluster):
     """A cluster on this machine. It keeps its data and addresses when it is stopped. `master`: the file to run."""
 
-    def __init__(
-        self,
-        checkout: Checkout,
-        folder: Path,
-        hosts: int = 4,
-        master: str = freezable_master.__file__,
-        readers: int = 0,
-    ) -> None:
+    def __init__(self, checkout: Checkout, folder: Path, hosts: int, master: str, readers: int) -> None:
         self.local = LocalCluster(
             folder,
             hosts,
@@ -117,12 +95,14 @@ class Local(BenchCluster):
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
+        """Let the cluster run during a `with` block. Raises CannotRun, CannotStart."""
         with self.local, self.remotes:
             self.local.start()
             self.wait_healthy()
             yield
 
     def pids(self) -> dict[str, int]:
+        """Return the pids by name: "leader", "standby 1", "slave h1", "router" ..."""
         masters = sorted(self.wait_healthy().masters, key=lambda master: not master.leads)  # a stable sort
         names = ["leader", *(f"standby {n}" for n in range(1, len(masters)))]
         slaves = {f"slave {name}": self.local.pid(name) for name in self.local.names}
@@ -130,6 +110,7 @@ class Local(BenchCluster):
         return found | slaves | {"router": self.local.pid("router")}
 
     def logs(self) -> dict[str, Path]:
+        """Return the log file of each host. It contains the lines of slave and master."""
         return {name: self.local.folder / f"{name}.log" for name in self.local.names}
 
     def restart_seconds(self, turn: int = 0) -> float:
@@ -138,16 +119,6 @@ class Local(BenchCluster):
         os.kill(victim.pid, signal.SIGKILL)
         host, deadline = self.inventory.host(victim.name), time.monotonic() + _SERVING_SECONDS
         return (complete(_serving(host, victim.pid, deadline)) - began_ns) / 1e9
-
-
-def is_master(name: str) -> bool:
-    """Check whether a name from `BenchCluster.pids` means a master."""
-    return name.startswith(("leader", "standby"))
-
-
-def of_masters(parts: Mapping[str, float]) -> float:
-    """Return the sum of the masters' parts."""
-    return sum(part for name, part in parts.items() if is_master(name))
 
 
 async def _serving(host: InventoryHost, pid_before: int, deadline: float) -> int:

@@ -42,12 +42,6 @@ def single(name: str, value: float, unit: str, parts: Mapping[str, float] | None
     return Measure(name, unit, [value], parts={part: [share] for part, share in (parts or {}).items()})
 
 
-def ratios(name: str, dividends: tuple[str, list[float]], divisors: tuple[str, list[float]]) -> Measure:
-    """Return the ratio of each pair of samples. Each list of samples comes with its name, and becomes a part."""
-    values = [one / other for one, other in zip(dividends[1], divisors[1], strict=True)]
-    return Measure(name, "x", values, parts=dict((dividends, divisors)))
-
-
 class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     """The figures of a measure. `parts` are medians. If it has `failed`, it has no runs."""
 

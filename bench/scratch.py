@@ -19,8 +19,7 @@ def start_empty(folder: Path) -> None:
     (folder / _MARKER).touch()
 
 
-def allow_descriptors() -> int:
-    """Raise the limit of open files for all processes of the run, and return it."""
+def allow_descriptors() -> None:
+    """Raise the limit of open files for all processes of the run."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    return most

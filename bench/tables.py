@@ -38,7 +38,7 @@ def cell(entry: Entry) -> str:
     """Return the median with its unit, and the p99 or the maximum if there are several values."""
     if entry.failed:
         return f"failed: {entry.failed}"
-    text = f"{number(entry.p50)} {entry.unit.replace('% of core', '% of a core')}".strip()
+    text = f"{number(entry.p50)} {entry.unit}".strip()
     name, high = ("p99", entry.p99) if entry.runs >= _MIN_SAMPLES_FOR_P99 else ("maximum", entry.max)
     return text if entry.runs == 1 else f"{text} (median), {number(high)} ({name})"
 
@@ -63,7 +63,7 @@ def overview(results: Results) -> str:
 
 def options() -> str:
     """Return the options of this command, as the variable of its make target has them."""
-    return shlex.join(word for word in sys.argv[2:] if word != "--loopback")
+    return shlex.join(sys.argv[2:])
 
 
 def publish(results: Results, file: Path, text: str) -> None:

@@ -2,26 +2,16 @@
 
 import os
 import time
-from collections.abc import Callable
 from pathlib import Path
 
 from bench.cluster.context import Effort
 from bench.results import Sink
-from chaos.runner.baseline import Baseline, BaselineClient, start_server
+from chaos.runner.baseline import BaselineClient, start_server
 from chaos.runner.baseline_server import BaselineServer
 from chaos.traffic.helpers import Helper
 
 _WRITE = b"x" * 256
 _BLOCK_BYTES = 1 << 20
-
-
-def baseline_kill(effort: Effort, sink: Sink, folder: Path) -> None:
-    """Measure downtime and longest gap of a client when the baseline server is killed and a warm spare is ready."""
-    with Baseline() as baseline:
-        baseline.begin()
-        kills = [baseline.kill() for _ in range(effort.baseline_kills)]
-    sink.add("baseline_kill_downtime", "ms", [kill.downtime_ms for kill in kills])
-    sink.add("baseline_kill", "ms", [kill.gap_ms for kill in kills])
 
 
 def baseline_echo(effort: Effort, sink: Sink, folder: Path) -> None:
@@ -32,22 +22,18 @@ def baseline_echo(effort: Effort, sink: Sink, folder: Path) -> None:
 
 
 def baseline_fsync(effort: Effort, sink: Sink, folder: Path) -> None:
-    """Measure fdatasync on the disk of `folder`, after a small append and after a small write to allocated blocks."""
+    """Measure fdatasync on the disk of `folder`, after a small append."""
     folder.mkdir(parents=True, exist_ok=True)
     path = folder / "baseline-fsync"
     descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC)
     try:
         os.pwrite(descriptor, b"0" * _BLOCK_BYTES, 0)
         os.fsync(descriptor)
-        appends, overwrites = [], []
-        for n in range(effort.baseline_writes):
-            appends.append(_synced_ms(descriptor, _BLOCK_BYTES + n * len(_WRITE)))
-            overwrites.append(_synced_ms(descriptor, n * len(_WRITE) % _BLOCK_BYTES))
+        appends = [_synced_ms(descriptor, _BLOCK_BYTES + n * len(_WRITE)) for n in range(effort.baseline_writes)]
     finally:
         os.close(descriptor)
         path.unlink()
     sink.add("baseline_fsync", "ms", appends)
-    sink.add("baseline_fsync_overwrite", "ms", overwrites)
 
 
 def _synced_ms(descriptor: int, offset: int) -> float:
@@ -55,10 +41,3 @@ def _synced_ms(descriptor: int, offset: int) -> float:
     os.pwrite(descriptor, _WRITE, offset)
     os.fdatasync(descriptor)
     return (time.monotonic_ns() - begin) / 1e6
-
-
-BASELINES: dict[str, Callable[[Effort, Sink, Path], None]] = {
-    "baseline_kill": baseline_kill,
-    "baseline_echo": baseline_echo,
-    "baseline_fsync": baseline_fsync,
-}

@@ -1,18 +1,13 @@
-"""Measures throughput: each author keeps 8 batches of 64 posts in flight. Then all masters are read and compared."""
+"""Measures throughput: an author keeps 8 batches of 64 posts in flight. Then all masters are read and compared."""
 
 import asyncio
 import random
 import string
 import time
 from collections.abc import Sequence
-from contextlib import ExitStack, aclosing
-from functools import partial
-from statistics import median
-from typing import NamedTuple
+from contextlib import aclosing
 
-from bench import accounting
 from bench.cluster.context import BenchContext, unique_name
-from bench.measured import of_masters
 from bench.results import Lost
 from chaos.errors import CannotRun
 from chaos.hosts.inventory import Inventory
@@ -25,76 +20,30 @@ _IN_FLIGHT = 8
 _WARM_PART = 0.1  # of the batches, which are posted but not counted
 _TEXT_BYTES = 100
 _POOL = 4000  # different random texts, because the log would compress repeated ones
-_OVERLOAD_AUTHORS = 4
-_OVERLOAD_SECONDS = 60
-
-
-class Posted(NamedTuple):
-    """The result of one author."""
-
-    rate: float  # posts/s
-    wait_ms: float  # median time until the answer to a batch
 
 
 def posts_per_second(session: BenchContext) -> None:
-    """Add the rate and the CPU time per post of one run.
-
-    The number of posts is fixed, so that the data of compared clusters grows equally. The CPU time includes reading all
-    posts. It depends little on the load of the machine.
-    """
-    pids = session.cluster.pids()
-    with accounting.watching(pids) as span:
-        ((rate, _),) = post(session, session.effort.batches)
-    session.sink.add("posts_per_second", "posts/s", [rate])
-    if pids:
-        cpu = {name: 1000 * ms for name, ms in span.cpu_ms_per(session.effort.batches * BATCH).items()}
-        session.sink.add("cpu_us_per_post_in_batches", "µs", [of_masters(cpu)], parts=cpu)
+    session.sink.add("posts_per_second", "posts/s", [post(session, session.effort.batches)])
 
 
-def overload(session: BenchContext) -> None:
-    """Post for about a minute with four authors, although one already fills the cluster.
-
-    Add the rate, the waits, and how the masters coped. Raises Lost if a post was lost.
-    """
-    cluster = session.cluster
-    ((best, alone_ms),) = post(session, session.effort.batches)
-    before = cluster.wait_healthy()
-    found = post(session, int(best * _OVERLOAD_SECONDS / _OVERLOAD_AUTHORS / BATCH), _OVERLOAD_AUTHORS)
-    after = cluster.wait_healthy()
-    for name, unit, value in (
-        ("overload_rate", "x best", sum(one.rate for one in found) / best),
-        ("overload_wait", "x one author", max(one.wait_ms for one in found) / alone_ms),
-        ("overload_leader_changes", "", after.term - before.term),
-        ("overload_masters_restarted", "", after.restarts_since(before)),
-        ("overload_largest_master", "MiB", max(master.resident_bytes for master in after.masters) / 2**20),
-    ):
-        session.sink.add(name, unit, [value])
-
-
-def post(session: BenchContext, batches: int, authors: int = 1) -> list[Posted]:
-    """Post batches from several authors at once, one process each. Raises Lost if a master shows other posts."""
-    with ExitStack() as stack:
-        results = []
-        for _ in range(authors):
-            client = stack.enter_context(Helper(unique_name("batches"), _BatchAuthor, seconds=None))
-            results.append(client.submit(_BatchAuthor.post, client.name, batches, session.cluster.inventory))
-        session.posts += authors * batches * BATCH
-        return [wait() for wait in results]
+def post(session: BenchContext, batches: int) -> float:
+    """Post batches from a helper process, and return the posts per second. Raises Lost if a master shows others."""
+    with Helper(unique_name("batches"), _BatchAuthor, seconds=None) as client:
+        session.posts += batches * BATCH
+        return client.call(_BatchAuthor.post, client.name, batches, session.cluster.inventory)
 
 
 class _BatchAuthor:
-    async def post(self, author: str, batches: int, inventory: Inventory) -> Posted:
+    async def post(self, author: str, batches: int, inventory: Inventory) -> float:
         follower = f"{author}-follower"
         letters = string.ascii_letters + string.digits + " "
         pool = ["".join(random.choices(letters, k=_TEXT_BYTES)) for _ in range(_POOL)]
         texts = [f"{n:08d} {pool[n % len(pool)]}"[:_TEXT_BYTES] for n in range(batches * BATCH)]
         times: list[float] = []
-        waits: list[float] = []
         outcomes: set[str] = set()
 
-        def answered(began: float, future: "asyncio.Future[Answer]") -> None:
+        def answered(future: "asyncio.Future[Answer]") -> None:
             times.append(time.monotonic())
-            waits.append(times[-1] - began)
             error = future.exception()
             outcomes.add(str(error) if error else future.result().outcome.name)
 
@@ -106,7 +55,7 @@ class _BatchAuthor:
             for n in range(batches):
                 await session.room(60)
                 batch = tuple(texts[n * BATCH : (n + 1) * BATCH])
-                session.submit(Post(author, batch), 60).add_done_callback(partial(answered, time.monotonic()))
+                session.submit(Post(author, batch), 60).add_done_callback(answered)
             await session.drain()
             if outcomes != {Outcome.DONE.name}:
                 raise CannotRun(f"received the answers {', '.join(sorted(outcomes))}")
@@ -114,8 +63,7 @@ class _BatchAuthor:
                 if wrong := await _compare(client, follower, host.master, texts):
                     raise Lost(f"found that {wrong}")
         warm = int(len(times) * _WARM_PART)
-        rate = (len(times) - 1 - warm) * BATCH / (times[-1] - times[warm])
-        return Posted(rate, 1000 * median(waits))
+        return (len(times) - 1 - warm) * BATCH / (times[-1] - times[warm])
 
 
 async def _compare(client: Client, follower: str, master: str, texts: Sequence[str]) -> str:

@@ -1,28 +1,24 @@
-"""Measures how long a crowd waits for a post: when it opens its timelines, without a fault, and after one."""
+"""Measures how long a crowd waits for a post: without a fault, and after one."""
 
 import os
 import signal
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from typing import Generic, TypeVar
 
 from bench import accounting
-from bench.clients import Author, CheapCrowd, Crowd, GrpcCrowd
+from bench.clients import Author, Crowd
 from bench.cluster.context import unique_name
-from bench.crowd.baseline import CrowdBaseline
 from bench.crowd.cluster import CrowdCluster
 from bench.crowd.rows import CLIENTS_CPU
 from bench.results import Measure, single
-from bench.writers import TEXT_BYTES
 from chaos.errors import CannotRun
 from chaos.traffic.helpers import Helper
 from chaos.waiting import complete
-from tinysns.local.local_settings import certificate
 
 _OPENING_FACTOR = 2  # clients get more time to connect than to receive a post
-_AFTER_POST_SECONDS = 0.01  # servers still work when the last client has a post
 
 _Crowd = TypeVar("_Crowd", bound=Crowd, covariant=True)
 
@@ -36,10 +32,8 @@ class Audience(Generic[_Crowd]):
         self.count, self.helper, self._post, self._wait_seconds = count, crowd, post, wait_seconds
         self._tag, self._number = tag or unique_name("crowd"), 0
         cursor = post(f"{self._tag} 0") - 1
-        crowd.call(Crowd.take_counts)  # its process has started
-        began = time.monotonic()
         crowd.call(Crowd.start, count, self._tag, cursor)
-        self.opening_seconds = self._wait(began, _OPENING_FACTOR * wait_seconds, "their first post")
+        self._wait(time.monotonic(), _OPENING_FACTOR * wait_seconds, "their first post")
 
     def next_post_seconds(self) -> float:
         """Post, and return the time until the last client has the post. Raises CannotRun."""
@@ -62,13 +56,6 @@ class Audience(Generic[_Crowd]):
             deliveries = self.count * len(self.deliver(seconds, every_seconds))
         return 1e6 * servers.cpu_seconds / deliveries, 1e6 * clients.cpu_seconds / deliveries
 
-    def next_post_cpu_us(self, pids: Collection[int]) -> float:
-        """Send one post of the usual length. Return what a delivery of it costs these processes together."""
-        before_ns = sum(map(accounting.cpu_ns, pids))
-        self._post_and_wait(time.monotonic(), TEXT_BYTES)
-        time.sleep(_AFTER_POST_SECONDS)  # no event reports that the servers have finished
-        return (sum(map(accounting.cpu_ns, pids)) - before_ns) / 1000 / self.count
-
     def without_fault(self, row: str) -> Measure:
         """Measure like `after_fault`, but send no signal."""
         self.next_post_seconds()
@@ -81,7 +68,6 @@ class Audience(Generic[_Crowd]):
         self.next_post_seconds()
         leader = complete(cluster.local.leader())
         victim = cluster.local.master_pid(next(name for name in cluster.local.names if (name == leader) == of_leader))
-        self.helper.call(Crowd.take_counts)
         with self._watching_clients() as span:
             began = time.monotonic()
             os.kill(victim, fault)
@@ -91,16 +77,15 @@ class Audience(Generic[_Crowd]):
                 seconds, failed = [], str(e)
         if seconds:
             complete(cluster.local.leader())  # the return of the victim may cause incidents as well
-        parts = cluster.incidents(victim) | self.helper.call(Crowd.take_counts) | {CLIENTS_CPU: span.cpu_seconds}
+        parts = cluster.incidents(victim) | {CLIENTS_CPU: span.cpu_seconds}
         return Measure(row, "s", seconds, parts={name: [value] for name, value in parts.items()}, failed=failed)
 
     def _watching_clients(self) -> AbstractContextManager[accounting.Span]:
         return accounting.watching({"the crowd": self.helper.process.pid})
 
-    def _post_and_wait(self, began: float, text_bytes: int = 0) -> float:
+    def _post_and_wait(self, began: float) -> float:
         self._number += 1
-        text = f"{self._tag} {self._number}"
-        self._post(f"{text} ".ljust(text_bytes, "x") if text_bytes else text)
+        self._post(f"{self._tag} {self._number}")
         return self._wait(began, self._wait_seconds, "the next post")
 
     def _wait(self, began: float, seconds: float, what: str) -> float:
@@ -120,30 +105,3 @@ def of_cluster(
     with Helper("the author", star) as author, Helper("the crowd", create) as crowd:
         author.call(Author.connect)
         yield Audience(crowd, count, lambda text: author.call(Author.post, text), wait_seconds)
-
-
-@contextmanager
-def of_baseline(count: int, wait_seconds: float) -> Iterator[tuple[Audience[Crowd], int]]:
-    """Open the timelines of a cheap crowd at a new baseline server. Also yield the pid of that server."""
-    with Helper("the baseline server", CrowdBaseline) as server:
-        create = partial(CheapCrowd, server.call(CrowdBaseline.listen))
-        yield from _of_server(server, create, count, wait_seconds)
-
-
-@contextmanager
-def of_tuned_baseline(
-    cluster: CrowdCluster, count: int, wait_seconds: float, *, has_tls: bool
-) -> Iterator[tuple[Audience[Crowd], int]]:
-    """Open the timelines of gRPC clients at a new baseline server that is tuned like a master. Also yield its pid."""
-    ca, own, _ = certificate(cluster.local.folder, "h1.master")
-    with Helper("the baseline server", CrowdBaseline) as server:
-        address = server.call(CrowdBaseline.listen_like_master, own.read_bytes() if has_tls else None)
-        yield from _of_server(server, partial(GrpcCrowd, address, ca if has_tls else None), count, wait_seconds)
-
-
-def _of_server(
-    server: Helper[CrowdBaseline], create: Callable[[], Crowd], count: int, wait_seconds: float
-) -> Iterator[tuple[Audience[Crowd], int]]:
-    with Helper("the crowd of the baseline", create) as crowd:
-        audience = Audience(crowd, count, lambda text: server.call(CrowdBaseline.post, text), wait_seconds)
-        yield audience, server.process.pid

@@ -4,11 +4,10 @@ import itertools
 import shutil
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import click
 
@@ -24,39 +23,14 @@ from chaos.errors import CannotRun
 from chaos.traffic.helpers import Helper
 
 FAILED = 1
-_SPARE_DESCRIPTORS = 200
-
-
-def _size_option(
-    name: str, help: str, least: int = 1, alias: str = ""
-) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """Return the option for a field of Sizes. `alias`: another name that it accepts."""
-    field = name.replace("-", "_")
-    flags = [f"--{flag}" for flag in (name, alias) if flag]
-    help = f"{help}  [default: {getattr(Sizes(), field):.0f}]"
-    return click.option(*flags, field, type=click.IntRange(least), metavar="N", help=help)
 
 
 @click.command()
 @click.option("--only", type=click.Choice([*SCENARIOS]), multiple=True, help="Run only this scenario. Repeatable.")
-@click.option("--large", is_flag=True, help="Also run the scenario `large`. It needs 35 GB of disk space.")
 @click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the scenarios work.")
-@click.option("--prepare", is_flag=True, help="Only generate the graphs that these scenarios need.")
-@click.option("--against", metavar="COMMIT", help="Also measure this commit's servers, and its library from 0.4.0 on.")
+@click.option("--against", metavar="COMMIT", help="Also measure this commit's servers and library.")
 @click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Set the runs per scenario.")
-@_size_option("crowd", "Use this many clients in each scenario with faults, and in `delivery`.", alias="readers")
-@_size_option("many-clients", "Use this many clients in `many`.", alias="many-readers")
-@_size_option(
-    "course-clients",
-    "Use this many clients in `course`, `course_delivery` and `library_delivery`,"
-    " and timelines in `footprint` and `shared`.",
-    alias="course-readers",
-)
-@_size_option("users", "Put this many users into the default graph.", least=100)
-@_size_option("state-users", "Put this many users into the graph of `state`.", least=100)
-@_size_option("large-users", "Put this many users into the graph of `large`.", least=100)
-@_size_option("seed", "Generate the graphs from this seed.", least=0)
-@_size_option("wait-seconds", "Wait this long for a post to reach all clients.")
+@click.option("--users", type=click.IntRange(100), help=f"Set the users of the graph.  [default: {Sizes().users}]")
 @click.option(
     "--row-seconds",
     type=click.IntRange(1),
@@ -67,36 +41,32 @@ def _size_option(
 @output_option("build/bench", "Keep crowd.json, the graphs and the clusters' data in this directory.", file_okay=False)
 def command(
     only: tuple[str, ...],
-    large: bool,
     quick: bool,
-    prepare: bool,
     against: str | None,
     rounds: int,
+    users: int | None,
     row_seconds: int,
     output: Path,
-    **given: Any,
 ) -> None:
     """Measure a cluster on 127.0.0.1 with many clients and a power-law graph of users.
 
-    Library clients use TLS, and so does the baseline of `library_delivery`. The other clients and baselines do not.
-    CPU times are those of all masters, unless a row names other servers.
+    The scenario `large` needs 35 GB of disk space, and runs only if --only names it. Python clients use TLS, and course
+    clients do not. CPU times are those of all masters, unless a row names other servers.
 
     Exit status: 1 a row has failed, 4 the run could not start or finish.
     """
-    sizes = replace(QUICK if quick else Sizes(), **{name: size for name, size in given.items() if size is not None})
-    names = [name for name in SCENARIOS if name in only or (large if name == "large" else not only)]
-    if (most := scratch.allow_descriptors()) < sizes.many_clients + _SPARE_DESCRIPTORS and "many" in names:
-        raise CannotRun(f"`ulimit -Hn` is {most}, too low for so many clients; raise it, or lower --many-clients")
+    sizes = QUICK if quick else Sizes()
+    sizes = replace(sizes, users=users or sizes.users)
+    names = [name for name in SCENARIOS if name in only or (not only and name != "large")]
+    scratch.allow_descriptors()
     output, folder = output.resolve(), output.resolve() / "crowd"
     setups = []
     for found in (checkout.ours(), *([checkout.against(against, click.echo)] if against else [])):
         graphs = {}
-        for users in sorted({users for name in names for users in SCENARIOS[name].graphs(sizes)}):
-            click.echo(f"graph of {users:,} users")
-            graphs[users] = graph.cached(found, output / "graphs", users, sizes)
+        for count in sorted({count for name in names for count in SCENARIOS[name].graphs(sizes)}):
+            click.echo(f"graph of {count:,} users")
+            graphs[count] = graph.cached(found, output / "graphs", count, sizes)
         setups.append(Setup(found, folder / found.label, sizes, graphs))
-    if prepare:
-        return
     scratch.start_empty(folder)
     columns: dict[str, list[Measure]] = {"ours": [], "theirs": []}
     began = time.monotonic()

@@ -29,7 +29,7 @@ def first_pass(row: str, cluster: CrowdCluster) -> Measure:
             cluster, lambda masters: all(m.compared_seconds_ago is not None for m in masters), _STATUS_SHARE
         )
     grown_bytes = max(accounting.resident_bytes(pid, peak=True) - before_bytes[host] for host, pid in pids.items())
-    busiest_percent = max(used.cpu_ns for used in span.used.values()) / 1e7 / span.seconds
+    busiest_percent = max(span.used_ns.values()) / 1e7 / span.seconds
     seconds = span.seconds - min(master.compared_seconds_ago or 0 for master in masters)
     return single(row, max(0, seconds), "s", {"CPU %": busiest_percent, "MiB": grown_bytes / 2**20})
 

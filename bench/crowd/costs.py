@@ -10,16 +10,11 @@ from typing import TypeAlias
 
 from bench import accounting
 from bench.crowd import graph
-from bench.crowd.baseline import CrowdBaseline
 from bench.crowd.cluster import CrowdCluster
 from bench.results import Lost
-from chaos.traffic.helpers import Helper
 from chaos.waiting import complete
-from tinysns.client import Client, Session, UpgradeNeeded
+from tinysns.client import Client, Session
 from tinysns.local.local_cluster import HOWEVER_SLOW
-from tinysns.rpc import calls
-from tinysns.rpc.channels import open_channel
-from tinysns.wire.v1.sns_pb2 import PostsRequest
 
 CALLERS = 16  # enough to keep a master busy
 _PAGE_POSTS = 20
@@ -34,19 +29,12 @@ class Pages:
     """Reads the newest posts of users who follow 20 or 2,000 others."""
 
     def __init__(self, follows: int) -> None:
-        self._users, self._has_pages = graph.followers(follows), True
+        self._users = graph.followers(follows)
 
     async def read(self, client: Client, number: int) -> None:
         """Raises Lost if the page is not full."""
         user = self._users[number % len(self._users)]
-        try:
-            if self._has_pages:
-                count = len((await client.timeline_page(user, limit=_PAGE_POSTS)).posts)
-            else:
-                count = len(await client.history(user, newest=_PAGE_POSTS))
-        except UpgradeNeeded:  # the servers of --against
-            self._has_pages = False
-            return await self.read(client, number)
+        count = len((await client.timeline_page(user, limit=_PAGE_POSTS)).posts)
         if count != _PAGE_POSTS:
             raise Lost(f"{user} received {count} posts instead of the newest {_PAGE_POSTS}")
 
@@ -86,18 +74,6 @@ def of_cluster(cluster: CrowdCluster, users: int, seconds: float, only: Iterable
             return {name: await _cpu_ms(cluster.master_pids(), found[name], seconds) for name in only or found}
 
     return complete(measure())
-
-
-def of_baseline(seconds: float) -> float:
-    """Return what the baseline server spends on a page of 20 posts."""
-
-    async def measure(address: str, pid: int) -> float:
-        async with open_channel(address) as channel:
-            call, request = calls.post_page(channel), PostsRequest(timeline_of=graph.user(0))
-            return await _cpu_ms({"the baseline server": pid}, lambda _: call(request), seconds)
-
-    with Helper("the baseline server", CrowdBaseline) as server:
-        return complete(measure(server.call(CrowdBaseline.listen), server.process.pid))
 
 
 async def keep_calling(call: _Call, numbers: Iterator[int], callers: int, seconds: float) -> list[float]:

@@ -87,7 +87,7 @@ def cached(checkout: Checkout, folder: Path, users: int, sizes: Sizes, shape: Sh
     done = subprocess.run((checkout.python, "-P", "-c", _WRITE_EMPTY, new), capture_output=True, text=True)
     if done.returncode:
         raise CannotRun(f"cannot create {new}: {done.stderr.strip()[-300:]}")
-    fans = max(sizes.crowd, sizes.many_clients, sizes.course_clients)
+    fans = max(sizes.crowd, sizes.course_clients)
     recipe = hashlib.sha256(new.read_bytes() + Path(__file__).read_bytes()).hexdigest()[:8]
     path = folder / f"{shape.name}-{users}-users-{fans}-fans-seed-{sizes.seed}-{recipe}.db"
     if path.exists():

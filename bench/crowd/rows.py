@@ -17,38 +17,8 @@ ROWS = {
     "standby": ("Delivery to {crowd} Python clients, standby killed", "{value} s"),
     "no_router": ("Delivery to {crowd} Python clients, leader killed 5 s after the router", "{value} s"),
     "course": ("Delivery to {course_clients} course clients, leader killed", "{value} s"),
-    "many": (
-        "Delivery to {many_clients} plain clients, leader killed",
-        "{s} s; the baseline connects them in {baseline s} s",
-    ),
-    "newest_20": ("CPU time for the newest 20 posts, following 20 users", "{value} ms; baseline: {baseline ms} ms"),
-    "newest_2000": ("CPU time for the newest 20 posts, following 2,000 users", "{value} ms"),
-    "delivery": ("CPU time for a delivery to one of {crowd} plain clients", "{µs} µs; baseline: {baseline µs} µs"),
-    "library_delivery": (
-        "CPU time of all servers for a delivery to one of {course_clients} Python clients",
-        "{value} times the baseline's; {µs} µs",
-    ),
-    "course_delivery": (
-        "CPU time of all servers for a delivery to one of {course_clients} course clients",
-        "{value} times the baseline's; {µs} µs",
-    ),
-    "fan_out": (
-        "Longest time without a response during 10 posts to {open_timelines} timelines, as a share of that fan-out",
-        "{value} of {all ms} ms of CPU time",
-    ),
-    "long_pages": (
-        "Maximum latency of a typical page while 16 pages with {follows} follows run, as a share of those",
-        "{value} of {all ms} ms of CPU time",
-    ),
-    "many_follows": (
-        "CPU time to catch up with {follows} follows of 5 posts each, compared with a tenth of them with 50 each",
-        "{value} times as much; {many ms} ms",
-    ),
-    "shared": ("Deliveries per CPU-second, with {course_clients} timelines on one Python client", "{value}"),
     "catch_up": ("Extra memory while {course_clients} timelines catch up", "{value} MiB"),
     "written": ("Bytes written to SQLite per 100-byte post, with 64 writers", "{value}"),
-    "memory": ("Memory of a master with {state_users} users", "{value} MiB; without users: {empty MiB} MiB"),
-    "start": ("Startup of a master with {state_users} users", "{s} s; without users: {empty s} s"),
     "comparison": (
         "Comparing the masters' data with {users} users, of 10 posts and 20 follows each",
         "{value} s; the busiest idle master uses {CPU %} % of a core in all, and {MiB} MiB more",
@@ -56,7 +26,6 @@ ROWS = {
     "detection": ("From deleting a row that was just compared until its master rejects clients", "{value} s"),
     "large_memory": ("Memory of a master with {large_users} users", "{value} MiB"),
     "large_calls": ("CPU per request, compared with {users} users", "at most {value} times as much"),
-    "large_kill": ("Delivery to {crowd} plain clients, leader killed", "{value} s"),
     "large_backup": ("A backup", "{value} s for {follows} follows and {posts} posts"),
     "large_rebuild": ("Rebuilding a master from an empty disk", "{value} s, with at most {peak MiB} MiB of memory"),
 }

@@ -13,7 +13,7 @@ from bench.results import Results
 from bench.scale import table as scale_table
 from bench.tables import paragraphs, table
 
-_CROWD_ROWS = ("no_fault", "kill", "stop", "standby", "no_router", "course", "many", "idle", "catch_up", "written")
+_CROWD_ROWS = ("no_fault", "kill", "stop", "standby", "no_router", "course", "idle", "catch_up", "written")
 _MILLION_ROWS = ("large_memory", "large_calls", "large_backup", "large_rebuild")
 _CHART = "scaling.svg"
 _MIX_CHART = "mix.svg"

@@ -32,7 +32,7 @@ import click
 import msgspec
 
 from bench.figures import pages
-from bench.figures.parts import EMPTY_PARTS, PARTS
+from bench.figures.parts import PARTS
 from bench.figures.results import KEPT, keep, read_result, stamp_now
 from chaos.checks.verdict import Word
 from chaos.cli import EXIT
@@ -61,21 +61,15 @@ def _result_options(command: Callable[..., None]) -> Callable[..., None]:
     for name, part in reversed(PARTS.items()):
         help = f"Write the part `{name}` from this {part.result.name} or its directory, without measuring."
         command = click.option(f"--{name}", type=path, multiple=name == "crowd", help=help)(command)
-    for name in EMPTY_PARTS:
-        flags = ("--lab", "--bench") if name == "lab" else (f"--{name}",)
-        command = click.option(*flags, name, type=path, hidden=True)(command)
     return command
 
 
 @click.command()
-@click.option(
-    "--only", type=click.Choice([*PARTS, *EMPTY_PARTS]), multiple=True, help="Measure only this part. Repeatable."
-)
+@click.option("--only", type=click.Choice([*PARTS]), multiple=True, help="Measure only this part. Repeatable.")
 @click.option("--again", is_flag=True, help=f"Rewrite the blocks from the results in {KEPT}, without measuring.")
 @_result_options
 @inventory_option()
-@click.option("-o", "--output", type=click.Path(dir_okay=False, path_type=Path), help="Copy docs/figures.md here.")
-def command(only: tuple[str, ...], again: bool, inventory: Path, output: Path | None, **paths: _OptionValue) -> None:
+def command(only: tuple[str, ...], again: bool, inventory: Path, **paths: _OptionValue) -> None:
     """Measure the figures in the docs, and rewrite their blocks in the pages. Run it as root on an idle machine.
 
     By default, all parts run except `million`, `comparison` and `hour`. The parts `peers`, `mix`, `crowd`, `million`,
@@ -91,8 +85,6 @@ def command(only: tuple[str, ...], again: bool, inventory: Path, output: Path | 
     outcomes = [_attempt(name, results, inventory) for name, results in existing.items()]
     outcomes += [_attempt(name, (), inventory) for name in to_measure]
     click.echo("".join(f"\n{outcome}" for outcome in outcomes))
-    if output:
-        output.write_bytes(pages.FIGURES.read_bytes())
     if options := " ".join(f"--only {outcome.part}" for outcome in outcomes if outcome.failure):
         raise CannotRun(f'some parts have failed; repeat them with `make figures FIGURES="{options}"`')
 
@@ -119,9 +111,6 @@ def _choose_sources(given: _Results, only: Sequence[str], again: bool) -> tuple[
             existing[name] = [KEPT / name]
     if again and not existing:
         raise CannotRun(f"{KEPT} has no results; measure them with `make figures`")
-    for name in EMPTY_PARTS:
-        if name in given or name in only:
-            click.echo(f"==> {name}: nothing to write, because no page shows its figures")
     return existing, to_measure
 
 

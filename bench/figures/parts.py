@@ -62,7 +62,7 @@ PARTS = {
     ),
     "crowd": Part(
         target="make bench-crowd",
-        options=_only("kill", "stop", "standby", "no_router", "many", "course", "footprint"),
+        options=_only("kill", "stop", "standby", "no_router", "course", "footprint"),
         result=_BENCH / "crowd.json",
         blocks=benchmarks.crowd,
     ),
@@ -107,5 +107,3 @@ PARTS = {
         target="make chaos-hour", result=_RUN / "report.json", blocks=runs.hour, needs_lab=True, is_default=False
     ),
 }
-# The options accept these names, but no page has a block for them.
-EMPTY_PARTS = ("loopback", "lab", "evaluation")

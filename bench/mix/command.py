@@ -1,7 +1,7 @@
 """Runs the mix, prints its table, and writes build/bench/mix.json and mix.svg."""
 
 import shutil
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from pathlib import Path
 
 import click
@@ -18,13 +18,10 @@ from chaos.command import output_option
 
 @click.command()
 @click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the benchmark works.")
-@click.option("--against", metavar="COMMIT", help="Also measure this commit's servers and library, from 0.6.0 on.")
+@click.option("--against", metavar="COMMIT", help="Also measure this commit's servers and library.")
 @click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Set the number of runs.")
-@click.option(
-    "--clients", type=click.IntRange(1), default=1, show_default=True, help="Split the load over this many clients."
-)
 @output_option("build/bench", "Keep the results, the graph and the clusters' data in this directory.", file_okay=False)
-def command(quick: bool, against: str | None, rounds: int, clients: int, output: Path) -> None:
+def command(quick: bool, against: str | None, rounds: int, output: Path) -> None:
     """Measure three masters on one core with a mixed workload, below and above their capacity.
 
     The requests are 60 % timeline pages, 27 % author pages, 10 % posts, 2 % follows and 1 % new timelines. They arrive
@@ -32,10 +29,10 @@ def command(quick: bool, against: str | None, rounds: int, clients: int, output:
 
     Exit status: 4 the run could not start or finish.
     """
-    plan = replace(measures.QUICK if quick else measures.Plan(), clients=clients)
+    plan = measures.QUICK if quick else measures.Plan()
     folder = output.resolve() / "mix"
     checkouts = [checkout.ours(), *([checkout.against(against, click.echo)] if against else [])]
-    sizes = Sizes(crowd=0, many_clients=0, course_clients=0, seed=plan.seed)
+    sizes = Sizes(crowd=0, course_clients=0, seed=plan.seed)
     columns: dict[str, list[Measure]] = {"ours": [], "theirs": []}
     for number in range(rounds):
         for one in checkout.in_turns(checkouts, number):

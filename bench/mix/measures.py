@@ -30,7 +30,6 @@ _USUAL_STEPS = 4  # in a row end the recovery
 class Plan:
     users: int = 75_000
     timelines: int = 500
-    clients: int = 1
     seed: int = 1
     phase_seconds: float = 30.0
 
@@ -43,7 +42,7 @@ def run(checkout: Checkout, folder: Path, graph: Path, plan: Plan) -> Iterator[M
     first_core, *other_cores = sorted(os.sched_getaffinity(0))
     cluster = CrowdCluster(checkout, folder, 3, graph)
     local, seconds = cluster.local, plan.phase_seconds
-    create = partial(Users, local.client_routers, local.ca, graph, plan.seed, other_cores or [first_core], plan.clients)
+    create = partial(Users, local.client_routers, local.ca, graph, plan.seed, other_cores or [first_core])
     with ExitStack() as stack:
         with _on_core(first_core):
             stack.enter_context(cluster.running())

@@ -1,4 +1,4 @@
-"""The users of the mix. They share one or more clients, as on web servers, and run in a helper process."""
+"""The users of the mix. They share one client, as on a web server, and run in a helper process."""
 
 import asyncio
 import gc
@@ -62,12 +62,10 @@ class Phase:
 class Users:
     """Readers are drawn by their follows in `graph`, and authors by their followers. They run on these `cores`."""
 
-    def __init__(
-        self, routers: Sequence[str], ca: Path | None, graph: Path, seed: int, cores: Collection[int], clients: int
-    ) -> None:
+    def __init__(self, routers: Sequence[str], ca: Path | None, graph: Path, seed: int, cores: Collection[int]) -> None:
         os.sched_setaffinity(0, cores)
         limits = Limits(connect_seconds=60.0)
-        self._clients = [Client(routers, ca=ca, limits=limits, on_wait=ignore_wait) for _ in range(clients)]
+        self._client = Client(routers, ca=ca, limits=limits, on_wait=ignore_wait)
         self._rng = random.Random(seed)
         with closing(sqlite3.connect(graph)) as database:
             self._readers = self._draw(database.execute(_BY_FOLLOWS).fetchall())
@@ -79,8 +77,7 @@ class Users:
 
     async def connect(self, timelines: int) -> None:
         """Open so many timelines. Each further one then replaces the oldest."""
-        for client in self._clients:
-            await client.connect()
+        await self._client.connect()
         await asyncio.gather(*(self._open() for _ in range(timelines)))
         gc.disable()  # with thousands of waiting calls, its pauses would count as waits for the service
 
@@ -108,9 +105,6 @@ class Users:
         self._phase = Phase(time.monotonic())
         return phases
 
-    def _any_client(self) -> Client:
-        return self._rng.choice(self._clients)
-
     def _draw(self, weighted: Sequence[tuple[str, int]]) -> Iterator[str]:
         names, weights = zip(*weighted, strict=True)
         return itertools.cycle(self._rng.choices(names, weights, k=_DRAWN))
@@ -134,21 +128,21 @@ class Users:
     async def _make(self, kind: Kind) -> None:
         match kind:
             case Kind.TIMELINE_PAGE:
-                await self._any_client().timeline_page(next(self._readers))
+                await self._client.timeline_page(next(self._readers))
             case Kind.AUTHOR_PAGE:
-                await self._any_client().author_page(next(self._authors))
+                await self._client.author_page(next(self._authors))
             case Kind.POST:
-                await self._any_client().user(next(self._authors)).post(f"{time.monotonic():<{_TEXT_CHARACTERS}}")
+                await self._client.user(next(self._authors)).post(f"{time.monotonic():<{_TEXT_CHARACTERS}}")
             case Kind.FOLLOW:
                 with suppress(Refusal):  # the follow exists, which is an answer
-                    await self._any_client().user(next(self._readers)).follow(next(self._authors))
+                    await self._client.user(next(self._readers)).follow(next(self._authors))
             case _:
                 await self._open()
                 self._timelines.popleft().close()
 
     async def _open(self) -> None:
         began = time.monotonic()
-        timeline = await self._any_client().timeline(next(self._readers), newest=20).__aenter__()
+        timeline = await self._client.timeline(next(self._readers), newest=20).__aenter__()
         self._timelines.append(timeline)
         self._start(asyncio.create_task(self._listen(timeline, began)))
 

@@ -61,7 +61,7 @@ SYSTEMS = {
 @click.option("--only", type=click.Choice([*WORKLOADS]), multiple=True, help="Run only this workload; repeatable.")
 @click.option("--system", type=click.Choice([*SYSTEMS]), multiple=True, help="Measure only this system; repeatable.")
 @click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the benchmark works.")
-@click.option("--against", metavar="COMMIT", help="Also measure this commit's servers, and its library from 0.4.0 on.")
+@click.option("--against", metavar="COMMIT", help="Also measure this commit's servers and library.")
 @click.option(
     "--rounds", type=click.IntRange(1), help="Set the runs per workload.  [default: 3 for rates, otherwise 1]"
 )

@@ -69,7 +69,7 @@ def writers(cluster: Cluster, plan: Plan) -> Samples:
     leader = _prepare(cluster, authors, 0)
     with posting(cluster.writer(faults=False), authors, leader) as writing:
         span, posted = watch_posts(writing, cluster.pids() | {"client": writing.process.pid}, plan.sample_seconds)
-    posts, client_seconds = sum(len(one.acknowledged_in(span)) for one in posted), span.used["client"].cpu_ns / 1e9
+    posts, client_seconds = sum(len(one.acknowledged_in(span)) for one in posted), span.used_ns["client"] / 1e9
     return {
         "posts_per_second": [posts / span.seconds],
         "writers_cpu_ms": [1000 * (span.cpu_seconds - client_seconds) / posts],

@@ -23,22 +23,11 @@ from chaos.command import output_option
 @click.command()
 @click.option("--quick", is_flag=True, help="Use tiny sizes, to check that the benchmark works.")
 @click.option(
-    "--cores",
-    type=click.FloatRange(0.05, 1),
-    default=Plan().cores,
-    show_default=True,
-    help="Limit each master to this many cores.",
-)
-@click.option("--clients", type=click.IntRange(1), metavar="N", help=f"Connect N clients.  [default: {Plan().clients}]")
-@click.option("--no-cgroups", is_flag=True, help="Compute the rates from CPU times, even if cgroups are available.")
-@click.option(
     "--against", metavar="COMMIT", help="Also measure the web workers with this commit's servers and library."
 )
 @click.option("--rounds", type=click.IntRange(1), default=1, show_default=True, help="Set the samples per rate.")
 @output_option("build/bench", "Keep the results, the graph and the clusters' data in this directory.", file_okay=False)
-def command(
-    quick: bool, cores: float, clients: int | None, no_cgroups: bool, against: str | None, rounds: int, output: Path
-) -> None:
+def command(quick: bool, against: str | None, rounds: int, output: Path) -> None:
     """Measure the read throughput of four voters with 0, 1 and 2 read replicas, and what 8 replicas cost the leader.
 
     The clients are a few web workers, and then a crowd with open timelines. All run on 127.0.0.1.
@@ -48,12 +37,11 @@ def command(
 
     Exit status: 4 the run could not start or finish.
     """
-    plan = QUICK if quick else Plan()
-    plan = replace(plan, cores=cores, clients=clients or plan.clients, rounds=rounds)
+    plan = replace(QUICK if quick else Plan(), rounds=rounds)
     folder, began = output.resolve() / "scale", time.monotonic()
     scratch.allow_descriptors()
-    quotas = None if no_cgroups else find_quotas()
-    sizes = Sizes(crowd=plan.clients, many_clients=0, course_clients=0)
+    quotas = find_quotas()
+    sizes = Sizes(crowd=plan.clients, course_clients=0)
     sources = [checkout.ours(), *([checkout.against(against, click.echo)] if against else [])]
     backups = {one.label: graph.cached(one, output.resolve() / "graphs", plan.users, sizes) for one in sources}
     scratch.start_empty(folder)

@@ -23,7 +23,7 @@ from bench.crowd.cluster import CrowdCluster
 from bench.crowd.graph import STAR
 from bench.results import Measure, single
 from bench.scale.quotas import Quotas
-from bench.scale.workers import CALLERS, Threads, Workers
+from bench.scale.workers import CALLERS, CLIENTS, Workers
 from bench.writers import LibraryWriter, posting, watch_posts
 from chaos.errors import CannotRun
 from chaos.measures.percentiles import summarise
@@ -33,15 +33,7 @@ from tinysns.client import Limits
 from tinysns.domain import pace
 
 VOTERS = 4
-FEW_WORKERS = "pages of 8 clients"
-MANY_WORKERS = "pages of 32 clients"
-SLOW_STANDBY = "pages of 8 clients, one standby at half speed"
-WORKERS: Mapping[str, Callable[..., Workers]] = {
-    FEW_WORKERS: partial(Workers, clients=8),
-    "pages of one Client": partial(Workers, clients=1),
-    "pages of one BlockingClient": Threads,
-    MANY_WORKERS: partial(Workers, clients=32),
-}
+WORKERS = f"pages of {CLIENTS} clients"
 # A delivery costs the clients more than the master, so with the full quota the load generator would be the bottleneck.
 DELIVERY_QUOTA_SHARE = 0.4
 _POSTS_PER_SECOND = 100  # so few that each is a log entry of its own, which is the most expensive case
@@ -143,22 +135,19 @@ class _Stage:
 
 
 def of_workers(plan: Plan, source: Checkout, folder: Path, backup: Path, quotas: Quotas | None) -> Iterator[Measure]:
-    """Yield the page throughput of each shape of WORKERS, and of SLOW_STANDBY. Raises CannotRun."""
+    """Yield the page throughput of the web workers. Raises CannotRun."""
     cluster = CrowdCluster(source, folder, VOTERS, backup, readers=plan.readers[0])
-    local = cluster.local
+    create = partial(Workers, cluster.local.client_routers, cluster.local.ca)
 
-    def measure(name: str, create: Callable[..., Workers], cores: Mapping[str, float]) -> Measure:
-        with source.library(), Helper("the workers", partial(create, local.client_routers, local.ca)) as workers:
+    def measure(stage: _Stage) -> Measure:
+        with source.library(), Helper("the workers", create) as workers:
             workers.call(Workers.connect)
-            return stage.measure(_Load(name, workers, lambda seconds: workers.call(Workers.read_pages, seconds)), cores)
+            load = _Load(WORKERS, workers, lambda seconds: workers.call(Workers.read_pages, seconds))
+            return stage.measure(load, stage.cores())
 
     with cluster.running():
         for readers in plan.readers:
-            stage = _Stage(plan, cluster, readers, quotas)
-            for name, create in WORKERS.items():
-                yield measure(name, create, stage.cores())
-        standby = min(set(local.voters) - {stage.leader()})
-        yield measure(SLOW_STANDBY, WORKERS[FEW_WORKERS], stage.cores() | {standby: plan.cores / 2})
+            yield measure(_Stage(plan, cluster, readers, quotas))
 
 
 def of_crowd(plan: Plan, folder: Path, backup: Path, quotas: Quotas | None) -> Iterator[Measure]:

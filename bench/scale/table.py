@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from bench.results import Entry, Results
-from bench.scale.measures import DELIVERY_QUOTA_SHARE, FEW_WORKERS, MANY_WORKERS, SLOW_STANDBY, VOTERS, WORKERS
-from bench.scale.workers import CALLERS
+from bench.scale.measures import DELIVERY_QUOTA_SHARE, VOTERS, WORKERS
+from bench.scale.workers import CALLERS, CLIENTS
 from bench.tables import paragraphs, table
 from chaos.report.plots import new_figure
 
@@ -41,9 +41,8 @@ def markdown(results: Results) -> str:
 
 
 def _throughput(results: Results) -> str:
-    unit = (results.theirs or results.measures)[f"{MANY_WORKERS}/0"].p50
     rows = []
-    for load in (*WORKERS, SLOW_STANDBY, *LOADS):
+    for load in (WORKERS, *LOADS):
         found = by_readers(results, load)
         for readers, one in found.items():
             theirs = results.theirs.get(f"{load}/{readers}")
@@ -51,7 +50,6 @@ def _throughput(results: Results) -> str:
                 "load": f"{load} of the crowd" if load in LOADS else load,
                 "replicas": str(readers),
                 "per second (range; runs)": f"{one.p50:,.0f} ({one.min:,.0f} to {one.max:,.0f}; {one.runs})",
-                "units": "" if load in LOADS else f"{one.p50 / unit:.2f}",
                 "compared with one host fewer": f"{one.p50 / found[readers - 1].p50:.2f}x" if readers else "",
                 "p99, s": f"{one.parts['p99 s']:.2f}",
                 "masters' CPU, ms": f"{one.parts['masters ms']:.2f}",
@@ -59,12 +57,9 @@ def _throughput(results: Results) -> str:
                 "load generator, cores": f"{one.parts['generator cores']:.2f}",
             }
             if results.commit:
-                cells["theirs, units"] = f"{theirs.p50 / unit:.2f}" if theirs else ""
+                cells[f"per second in {results.commit[:12]}"] = f"{theirs.p50:,.0f}" if theirs else ""
             rows.append(cells)
-    return paragraphs(
-        table([*rows[0]], ([*cells.values()] for cells in rows), numeric=True),
-        f"A unit is {unit:,.0f} per second: {MANY_WORKERS} without a replica, in {results.commit[:12] or 'this run'}.",
-    )
+    return table([*rows[0]], ([*cells.values()] for cells in rows), numeric=True)
 
 
 def _posts(results: Results) -> str:
@@ -79,7 +74,7 @@ def _posts(results: Results) -> str:
 
 def draw(results: Results, file: Path) -> None:
     figure, crowd = new_figure(8, 2.8), f"{results.settings['clients']:,} clients"
-    lines = {"deliveries": {crowd: "deliveries"}, "pages": {crowd: "pages", "8 clients": FEW_WORKERS}}
+    lines = {"deliveries": {crowd: "deliveries"}, "pages": {crowd: "pages", f"{CLIENTS} clients": WORKERS}}
     for axes, (title, loads) in zip(figure.subplots(1, 2), lines.items(), strict=True):
         for label, load in loads.items():
             rates = {readers: one.p50 for readers, one in by_readers(results, load).items()}

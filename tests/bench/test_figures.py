@@ -28,7 +28,7 @@ from chaos.report import build
 from tests.chaos.factories import MS, append, write_run
 from tests.chaos.lasting_run import simulate_lasting
 from tests.chaos.simulated_run import SHAM_NS, SIGNAL_NS, simulate
-from tests.integration.earlier_releases import COMMITS
+from tests.integration import previous_release
 from tinysns import __version__
 
 pytestmark = pytest.mark.git
@@ -88,7 +88,7 @@ def test_every_figure_of_the_readme_is_in_the_page_of_figures(monkeypatch: pytes
 
 @pytest.mark.parametrize("part", PARTS)
 def test_no_block_is_older_than_the_last_release(part: str) -> None:
-    last_release = max(version for version in map(Version, (*COMMITS, __version__)) if not version.is_prerelease)
+    last_release = Version(previous_release.VERSION if Version(__version__).is_prerelease else __version__)
     block = read_block(ROOT / (CHAOS if part == "example" else FIGURES), part)
     versions = re.findall(r"^\*?Version ([\w.]+)", block, re.MULTILINE)
     advice = f'measure it again with `make figures FIGURES="--only {part}"`'
@@ -151,15 +151,15 @@ def test_finished_results_reach_the_page_and_the_readme(checkout: Path) -> None:
     notes = ["All clients use Python.", "**etcd:** Version 3.4.23 without TLS. A post is a put."]
     Results(entries(peers), asdict(Plan()), notes).write(checkout / "peers.json")
     ours = [single("kill", 2.5, "s"), *(Measure(row, "", [], failed="late") for row in ROWS if row != "kill")]
-    Results(entries(ours), asdict(Sizes()), options="--large").write(checkout / "crowd.json")
+    Results(entries(ours), asdict(Sizes()), options="--only large").write(checkout / "crowd.json")
     assert run(*(f"--{part}=." for part in ("peers", "hour", "crowd", "million"))).exception is None
     page, readme = FIGURES.read_text(), README.read_text()
     assert "| kill of leader | 1 | 50 | 51 | 51 |\n" in page
     assert "| 1,234 (2,000; 3) |" in page
     assert read_block(FIGURES, "peers").endswith("|\n\n- **etcd:** Version 3.4.23 without TLS.")
     assert "leader killed | 2.5 s |" in page
-    assert [read_block(FIGURES, part).count("| failed: late |") for part in ("crowd", "million")] == [9, 4]
-    assert 'make bench-crowd BENCH="--large"' in page
+    assert [read_block(FIGURES, part).count("| failed: late |") for part in ("crowd", "million")] == [8, 4]
+    assert 'make bench-crowd BENCH="--only large"' in page
     assert all(f"| {figure} |" in readme for figure in (f"0 of {acknowledged:,}", "50 ms"))
     assert "no fault" in readme
     assert_readme_agrees()
@@ -205,15 +205,6 @@ def test_the_run_for_the_table_of_faults_has_three_long_samples_of_each_kind() -
     assert {kind for kind, _ in FAULTS} - {kind for kind, _ in names} == {"kill", "delay"}  # `delay` needs netem
     assert min(step.lasts for step in plan.steps) * plan.window_seconds >= MIN_FAULT_SECONDS
     assert min(map(names.count, names)) >= 3
-
-
-@pytest.mark.parametrize("arguments", [("--only", "loopback"), ("--only", "evaluation"), ("--bench", ".")])
-@pytest.mark.usefixtures("checkout")
-def test_a_part_without_figures_is_accepted_and_measures_nothing(arguments: tuple[str, str]) -> None:
-    found = run(*arguments)
-    assert found.exception is None
-    assert found.output.count("==>") == found.output.count("nothing to write") == 1
-    assert FIGURES.read_text() == (ROOT / FIGURES).read_text()
 
 
 @pytest.mark.usefixtures("empty_picture")

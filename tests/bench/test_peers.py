@@ -58,15 +58,12 @@ def test_a_rate_is_compared_with_that_of_etcd_in_the_same_round() -> None:
     assert entries(measures_of(samples))["tiny/percent_of_etcd"].p50 == 200
 
 
-@pytest.mark.parametrize(("package", "is_used"), [("client/_links", True), ("client", False)])
-def test_clients_use_the_library_of_the_other_commit_unless_it_is_too_old(
-    tmp_path: Path, package: str, is_used: bool
-) -> None:
-    (tmp_path / "src/tinysns" / package).mkdir(parents=True)
+def test_clients_use_the_library_of_the_other_commit(tmp_path: Path) -> None:
+    (tmp_path / "src/tinysns").mkdir(parents=True)
     (tmp_path / "src/tinysns/__init__.py").touch()
     with Checkout("theirs", tmp_path, "abc").library():
         file = subprocess.check_output((sys.executable, "-c", "import tinysns; print(tinysns.__file__)"), text=True)
-    assert file.startswith(str(tmp_path)) == is_used
+    assert file.startswith(str(tmp_path))
 
 
 def test_a_duplicated_post_does_not_hide_a_lost_one() -> None:

@@ -3,13 +3,11 @@
 import json
 from pathlib import Path
 from typing import Any
-from unittest import mock
 
 import msgspec
 import pytest
 
 from bench.cluster.checked_traffic import check
-from bench.cluster.command import report
 from bench.results import Lost, Measure, Results, Sink, entries
 from bench.tables import overview
 from chaos.checks.delivery import check_delivery
@@ -20,9 +18,8 @@ BASELINE = Measure("baseline_kill", "ms", [4.0, 5.0, 90.0])
 GAP = Measure("gap", "ms", [float(n) for n in range(1, 101)], of="baseline_kill")
 
 
-def summary(folder: Path, *arguments: Any) -> dict[str, Any]:
-    with mock.patch("sys.argv", ["bench", "cluster"]):
-        report(folder, *arguments)
+def summary(folder: Path, results: Results) -> dict[str, Any]:
+    results.write(folder / "summary.json")
     return json.loads((folder / "summary.json").read_text())
 
 
@@ -53,18 +50,16 @@ def test_ratios_cover_the_measures_that_both_commits_have() -> None:
 
 
 def test_the_file_names_the_compared_commit(tmp_path: Path) -> None:
-    theirs = [Measure("gap", "ms", [25.0], of="baseline_kill")]
-    found = summary(tmp_path, [BASELINE], [GAP], "abc", theirs, ["fsyncs are not known"])
-    assert set(found) == {"baseline_kill", "floor_kill", "gap", "against", "notes"}
-    assert found["floor_kill"] == found["baseline_kill"]
+    theirs = entries([Measure("gap", "ms", [25.0])])
+    found = summary(tmp_path, Results(entries([BASELINE, GAP]), notes=["a note"], commit="abc", theirs=theirs))
+    assert set(found) == {"baseline_kill", "gap", "against", "notes"}
     assert found["against"]["commit"] == "abc"
     assert found["against"]["ratios"] == {"gap": 2.0}
-    assert found["against"]["theirs"]["gap"]["multiple_p50"] == 5.0
-    assert "baseline_kill" not in found["against"]["theirs"]
+    assert found["against"]["theirs"]["gap"]["p50"] == 25.0
 
 
 def test_the_file_has_no_comparison_without_another_commit(tmp_path: Path) -> None:
-    assert set(summary(tmp_path, [], [GAP])) == {"gap"}
+    assert set(summary(tmp_path, Results(entries([GAP])))) == {"gap"}
 
 
 def test_a_sink_joins_rounds_and_takes_the_median_of_parts() -> None:
@@ -100,13 +95,6 @@ def test_results_are_read_as_they_were_written(tmp_path: Path) -> None:
     )
     results.write(tmp_path / "any.json")
     assert Results.of_json(json.loads((tmp_path / "any.json").read_text())) == results
-
-
-def test_a_renamed_measure_is_also_written_under_its_old_names(tmp_path: Path) -> None:
-    found = summary(tmp_path, [], [Measure("leader_kill_write_gap", "ms", [7.0])])
-    for old in ("available_kill_write_gap", "available_kill_write_gap_until_back"):
-        assert found[old] == found["leader_kill_write_gap"]
-        assert json.loads((tmp_path / f"{old}.json").read_text())[old]["min"] == 7.0
 
 
 def test_figures_of_a_run_that_lost_a_post_are_refused() -> None:

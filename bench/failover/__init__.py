@@ -1,1 +1,0 @@
-"""Compares what a kill of the leader costs in `make demo`, between two commits."""
