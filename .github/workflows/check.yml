@@ -8,11 +8,11 @@ permissions:
   contents: read
 
 jobs:
-  make:
+  linux:
     strategy:
       fail-fast: false
       matrix:
-        target: [lint, test-local]
+        command: [make lint, make setup-test && scripts/run_tests local]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
@@ -22,9 +22,9 @@ jobs:
       - run: apt-get update && apt-get install -y git make && git config --system safe.directory '*'
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0  # tests use earlier releases
+          fetch-depth: 0  # tests use the previous release
           persist-credentials: false
-      - run: make ${{ matrix.target }}
+      - run: ${{ matrix.command }}
 
   client:
     strategy:
