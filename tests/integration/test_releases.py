@@ -13,7 +13,7 @@ from bench.stub import channel_to
 from tests.integration.checks import digests_agree, reported_deletions
 from tests.integration.older_master import OLDER, OLDER_MASTER
 from tests.storage import releases
-from tinysns.client import Client, Definite, TimelinePost, UpgradeNeeded
+from tinysns.client import Client, Definite, TimelinePost
 from tinysns.client._links import retry
 from tinysns.domain import levels
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
@@ -200,7 +200,7 @@ async def test_old_data_refuses_deletions_and_keys_until_all_members_let_its_lev
         await members.raise_level([service.router], 120, service.to_master)
 
     (service.folder / standby / OLDER).touch()
-    with pytest.raises(UpgradeNeeded, match=f"{standby} runs an older release"):
+    with pytest.raises(Definite, match=f"{standby} runs an older release"):
         await raise_level()
     (service.folder / standby / OLDER).unlink()
     service.stop_slave(standby)
