@@ -94,7 +94,7 @@ class Users:
         """Measure a write that has no effect. By default, it goes through the session of the posts."""
         if len(self._unanswered) < _MAX_WAITING:
             with suppress(SnsError):  # such as a full disk, which a post reports
-                await self._measure(writes_ofwrites_of(session or self._session).submit(PROBE))
+                await self._measure(writes_of(session or self._session).submit(PROBE))
 
     async def _await_post(self, write: Post, post: ShownPost, pending: Awaitable[Answer]) -> None:
         try:
