@@ -1,19 +1,12 @@
 """The cluster to measure: a deployed one, or hosts on this machine with the servers of any checkout."""
 
-import asyncio
 import contextlib
-import os
-import signal
-import socket
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
-import grpc
-
 from bench.checkout import Checkout
 from chaos.errors import CannotRun
-from chaos.hosts.inventory import Inventory, InventoryHost
+from chaos.hosts.inventory import Inventory
 from chaos.hosts.local_inventory import inventory_of
 from chaos.hosts.remotes import Remotes
 from chaos.hosts.status import ClusterView, look
@@ -23,14 +16,9 @@ from chaos.waiting import NotYet, complete, retry
 from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.operators.status import MasterState
-from tinysns.rpc import calls
-from tinysns.rpc.channels import open_channel
-from tinysns.wire.v1 import master_pb2
 
 _HEALTHY_SECONDS = 120.0
 _REACHED_SECONDS = 30.0  # for a cluster that must already run
-_SERVING_SECONDS = 60.0
-_TRY_SECONDS = 0.005
 _SILENCE_SECONDS = 3.0  # as in a deployment
 
 
@@ -53,10 +41,9 @@ class BenchCluster:
         assert leader is not None  # a healthy cluster has one
         return leader
 
-    def standby(self, turn: int = 0) -> MasterState:
-        """Return a standby, a different one for each `turn`. Raises CannotRun."""
-        others = [master for master in self.wait_healthy().masters if not master.leads]
-        return others[turn % len(others)]
+    def standby(self) -> MasterState:
+        """Wait until the cluster is healthy, and return a standby. Raises CannotRun."""
+        return next(master for master in self.wait_healthy().masters if not master.leads)
 
     def log_in(self, user: str) -> None:
         """Create the user if the name is not registered. Raises SnsError."""
@@ -112,33 +99,3 @@ class Local(BenchCluster):
     def logs(self) -> dict[str, Path]:
         """Return the log file of each host. It contains the lines of slave and master."""
         return {name: self.local.folder / f"{name}.log" for name in self.local.names}
-
-    def restart_seconds(self, turn: int = 0) -> float:
-        """Kill a standby, and return the time until the next master of its host serves. Raises CannotRun."""
-        victim, began_ns = self.standby(turn), time.monotonic_ns()
-        os.kill(victim.pid, signal.SIGKILL)
-        host, deadline = self.inventory.host(victim.name), time.monotonic() + _SERVING_SECONDS
-        return (complete(_serving(host, victim.pid, deadline)) - began_ns) / 1e9
-
-
-async def _serving(host: InventoryHost, pid_before: int, deadline: float) -> int:
-    """Poll the master of a host until a new process serves.
-
-    First, try a plain socket: a refused connection takes almost no CPU time from the starting master.
-    """
-    while time.monotonic() < deadline:
-        with socket.socket() as knock:
-            listens = knock.connect_ex((host.service_ip, host.master_port)) == 0
-        if listens:
-            async with open_channel(host.master) as channel:
-                ask = calls.master_status(channel)
-                with contextlib.suppress(grpc.aio.AioRpcError):  # the old master, or not ready yet: try again
-                    while time.monotonic() < deadline:
-                        status = await ask(master_pb2.StatusRequest(), timeout=1)
-                        if status.pid == pid_before:
-                            break
-                        if status.serving:
-                            return time.monotonic_ns()
-                        await asyncio.sleep(_TRY_SECONDS)
-        await asyncio.sleep(_TRY_SECONDS)
-    raise CannotRun(f"the master of {host.name} did not serve again within {_SERVING_SECONDS:g} s after it was killed")

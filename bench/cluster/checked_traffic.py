@@ -1,7 +1,7 @@
 """Runs authors and followers for a benchmark, and checks their histories afterwards."""
 
 import contextlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 
 from bench.cluster.context import BenchContext, unique_name
@@ -25,28 +25,23 @@ def one_author(every_ms: float) -> Load:
 
 
 @contextlib.contextmanager
-def posting(
-    session: BenchContext, kind: str, load: Load, followed_on: Sequence[str] = (), routers: Sequence[str] = ()
-) -> Iterator[BenchTraffic]:
+def posting(session: BenchContext, kind: str, load: Load) -> Iterator[BenchTraffic]:
     """Let authors post until the `with` block ends, then read the timeline from every master. Raises Lost, CannotRun.
 
-    `followed_on`: the masters that followers read from, in turn; by default a standby. `routers`: the routers that
-    clients ask, by default those of the cluster.
+    Followers read from a standby.
     """
     name, inventory = unique_name(kind), session.cluster.inventory
-    folder, followed_on = session.histories / name, followed_on or (session.cluster.standby().address,)
-    with BenchTraffic(folder, name, routers or inventory.router_addresses, load, followed_on) as traffic:
+    folder, followed_on = session.histories / name, (session.cluster.standby().address,)
+    with BenchTraffic(folder, name, inventory.router_addresses, load, followed_on) as traffic:
         traffic.prepare()
         traffic.start()
         yield traffic
         problems = traffic.finish()
-    traffic.routers = inventory.router_addresses  # only these know all masters
     problems = problems or [found for host in inventory.masters if (found := traffic.reread(host.name, host.master))]
     if problems:
         raise CannotRun(f"{name}: {'; '.join(problems)}; see {folder}")
     traffic.seen = seen = read_histories(folder)
     check(name, check_delivery(seen.writers, seen.receivers), folder)
-    session.posts += len(seen.acknowledged)
 
 
 def check(name: str, found: Delivered, folder: Path) -> None:

@@ -17,8 +17,6 @@ class Effort:
     baseline_writes: int = 200
     posting_seconds: float = 10.0
     batches: int = 800  # of 64 posts
-    restarts: int = 3
-    state_posts: int = 100_000
 
 
 @dataclass(slots=True)
@@ -29,7 +27,6 @@ class BenchContext:
     effort: Effort
     histories: Path
     sink: Sink
-    posts: int = 0  # least number of posts in its state
 
 
 def unique_name(kind: str) -> str:

@@ -13,6 +13,7 @@ from chaos.errors import CannotRun
 from chaos.hosts.inventory import Inventory
 from chaos.traffic.helpers import Helper
 from tinysns.client import Client
+from tinysns.client.low_level import history_batches, writes_of
 from tinysns.domain.writes import Answer, Outcome, Post
 
 BATCH = 64
@@ -23,14 +24,10 @@ _POOL = 4000  # different random texts, because the log would compress repeated 
 
 
 def posts_per_second(session: BenchContext) -> None:
-    session.sink.add("posts_per_second", "posts/s", [post(session, session.effort.batches)])
-
-
-def post(session: BenchContext, batches: int) -> float:
-    """Post batches from a helper process, and return the posts per second. Raises Lost if a master shows others."""
+    """Add the rate of one run. Raises Lost if a master shows other posts."""
     with Helper(unique_name("batches"), _BatchAuthor, seconds=None) as client:
-        session.posts += batches * BATCH
-        return client.call(_BatchAuthor.post, client.name, batches, session.cluster.inventory)
+        rate = client.call(_BatchAuthor.post, client.name, session.effort.batches, session.cluster.inventory)
+    session.sink.add("posts_per_second", "posts/s", [rate])
 
 
 class _BatchAuthor:
@@ -53,10 +50,10 @@ class _BatchAuthor:
                 await session.login(user)
             await session.follow(follower, author)
             for n in range(batches):
-                await session.room(60)
+                await writes_of(session).room(60)
                 batch = tuple(texts[n * BATCH : (n + 1) * BATCH])
-                session.submit(Post(author, batch), 60).add_done_callback(answered)
-            await session.drain()
+                writes_of(session).submit(Post(author, batch), 60).add_done_callback(answered)
+            await writes_of(session).drain()
             if outcomes != {Outcome.DONE.name}:
                 raise CannotRun(f"received the answers {', '.join(sorted(outcomes))}")
             for host in inventory.masters:
@@ -69,7 +66,7 @@ class _BatchAuthor:
 async def _compare(client: Client, follower: str, master: str, texts: Sequence[str]) -> str:
     """Return "", or what is wrong with the timeline of this master."""
     seen, last = 0, 0
-    async with aclosing(client.history_batches(follower, only=(master,))) as history:
+    async with aclosing(history_batches(client, follower, only=(master,))) as history:
         async for batch in history:
             for post in batch:
                 if post.position <= last:

@@ -1,7 +1,6 @@
 """Decides whether clients recovered while a fault lasted, from their usual wait in its last third and before it.
 
 The usual wait is a median over time, not over calls, because a waiting client makes few calls.
-The chaos report and `python -m bench slow` both use this rule.
 """
 
 from collections.abc import Iterable

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.cluster
 
 LISTEN_SECONDS = 0.5  # to streams that stay open
 MAX_MIB = 64  # by which a process may grow
-EXAMPLES = 40 * int(os.environ.get("FUZZ", "1"))  # `make fuzz` asks for more
+EXAMPLES = 40 * int(os.environ.get("FUZZ", "1"))  # for a long search, set FUZZ=60 and pass --timeout=0
 CLUSTER = {"hosts": 2}
 
 
