@@ -15,7 +15,7 @@ from tinysns.rpc.problems import encode_problem
 from tinysns.wire.v1 import master_pb2
 
 NODES = (1, 2, 3)
-OLD_PHRASES = ("h3 has no contact with a leader", "starting", "h3 is stopping", "h3 is slower than the others")
+OTHER_SENTENCES = ("h3 has no contact with a leader", "starting", "h3 is stopping", "h3 is slower than the others")
 
 
 def cluster_with(cause: Problem, *, runs: bool) -> ClusterStatus:
@@ -55,5 +55,5 @@ def diagnosis(cluster: ClusterStatus, place: Place) -> tuple[object, ...]:
 def test_no_sentence_changes_a_diagnosis(place: Place, runs: bool) -> None:
     for code in Code:
         plain = diagnosis(cluster_with(Problem(code, "something is wrong"), runs=runs), place)
-        for sentence in (HOSTILE, *OLD_PHRASES):
+        for sentence in (HOSTILE, *OTHER_SENTENCES):
             assert diagnosis(cluster_with(Problem(code, sentence), runs=runs), place) == plain, (code, sentence)

@@ -9,8 +9,10 @@ from tests.client.double import Cluster, Router
 from tests.client.hanging import Context, Hanging, Serve
 from tests.client.masters import Master
 from tests.service.process import Process
+from tinysns.domain.problems import Code, Problem
 from tinysns.local.ports import free_ports
 from tinysns.rpc.failures import abort
+from tinysns.rpc.problems import encode_problem
 from tinysns.rpc.server import Handlers
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc, router_pb2, slave_pb2, slave_pb2_grpc
 
@@ -28,7 +30,8 @@ class _Master(Master, master_pb2_grpc.MasterServicer):
             leader_address=self.cluster.leader.address,
             role=master_pb2.LEADER if leads else master_pb2.FOLLOWER, commit_index=self.cluster.model.index, leader=1,
             applied_index=self.cluster.model.index, started_unix_ns=time.time_ns(), voters=self.cluster.voters,
-            learners=self.cluster.learners,
+            learners=self.cluster.learners, next_node=max(self.cluster.voters | self.cluster.learners) + 1,
+            cause=encode_problem(Problem(Code.REFUSING, self.refusing) if self.refusing else None),
         )  # fmt: skip
 
     async def GetDigest(self, request: master_pb2.DigestRequest, context: Context) -> master_pb2.StateDigest:

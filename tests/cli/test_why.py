@@ -96,12 +96,10 @@ def test_why_answers_while_all_processes_are_dead() -> None:
     assert "applied unknown; other masters unknown" in found["log"]
 
 
-@pytest.mark.parametrize("is_older_slave_that_tries_again", [False, True])
-def test_the_cause_of_a_failed_start_is_shown_once(is_older_slave_that_tries_again: bool) -> None:
+def test_the_cause_of_a_failed_start_is_shown_once() -> None:
     problem = Problem(Code.PERMISSION_DENIED, "cannot access /data/log", {"user": "tinysns", "folder": "/data/log"})
     ended = str(Ended(kind="master", pid=41, status=2, next_start_seconds=30.0, why=str(CannotStart(problem))))
-    cause = Problem(Code.STARTING, "starting") if is_older_slave_that_tries_again else problem
-    slave = replace(known().slave, state="backing-off", master_cause=cause)
+    slave = replace(known().slave, state="backing-off", master_cause=problem)
     log = (Entry(NOW - 18, "slave", 20, "WARNING", ended),)
     found = list(lines(known(slave=slave, master=SILENT_MASTER, log=log)))
     assert [name for name, sentence in found if problem.sentence in sentence] == ["cause"]
@@ -225,7 +223,7 @@ def test_the_reason_of_an_election_is_only_what_the_log_shows(log: tuple[Entry, 
         ({"learners": (2,)}, "repair the network"),
         ({"cluster_id": "another"}, "repair the network"),
         ({"next_node": 2}, "repair the network"),  # it was never added
-        ({"next_node": 0}, "repair the network"),  # release 0.2.0
+        ({"next_node": 0}, "repair the network"),
     ],
 )
 def test_a_host_counts_as_removed_only_if_the_log_of_its_cluster_shows_it(change: dict[str, Any], step: str) -> None:

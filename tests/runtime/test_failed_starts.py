@@ -8,11 +8,14 @@ import sys
 from pathlib import Path
 
 import pytest
+from jinja2 import Template
 
+from tinysns.domain.advice import with_remedy
 from tinysns.domain.problems import Code, Problem
 from tinysns.runtime import failed_starts
 from tinysns.runtime.errors import CannotStart
 
+NOBODY = 65534
 TAKEN = CannotStart(Problem(Code.PORT_TAKEN, "the port is taken", {"port": "1"}))
 
 
@@ -42,8 +45,39 @@ def test_a_reason_that_the_unit_writes_has_no_data_of_an_earlier_failure(
 ) -> None:
     monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
     failed_starts.cannot_start("slave", TAKEN)
-    (tmp_path / "slave.failure").write_text("sns: cannot execute Python\n")
-    assert failed_starts.reason(tmp_path, "slave") == ("cannot execute Python", None)
+    text = "cannot execute Python; remount with exec"
+    (tmp_path / "slave.failure").write_text(f"sns: {text}\n")
+    assert failed_starts.reason(tmp_path, "slave") == (text, Problem(Code.START_FAILED, text))
+
+
+@pytest.mark.parametrize(
+    ("damage", "code"),
+    [
+        ("chmod 600 site", Code.PERMISSION_DENIED),
+        ("rm -r site", Code.RELEASE_DAMAGED),
+        ("chmod -x python", Code.LIBRARY_REFUSED),
+        (": > python", Code.RELEASE_DAMAGED),
+    ],
+)
+def test_the_shell_script_of_sns_gives_a_unit_the_code_of_its_error(damage: str, code: Code, tmp_path: Path) -> None:
+    template = Template((Path(__file__).parents[2] / "roles/cluster/templates/sns.j2").read_text())
+    script = template.render(cluster_python="./python", release_path=".", tinysns_config=".")
+    install = "mkdir -p site/tinysns/cli; echo x | tee python site/tinysns/__init__.py site/tinysns/cli/__main__.py"
+    tmp_path.chmod(0o755)
+    subprocess.run(f"umask 022; {install}; chmod +x python; {damage}", shell=True, cwd=tmp_path, check=True)
+
+    def error(**variables: str) -> str:
+        user = NOBODY if os.geteuid() == 0 else None  # root can enter any folder
+        options = {"cwd": tmp_path, "env": {"PATH": os.defpath, **variables}, "user": user, "text": True}
+        done = subprocess.run(("sh", "-c", script), capture_output=True, **options)
+        assert done.returncode == 3
+        return done.stderr
+
+    (tmp_path / "slave.failure").write_text(error(RUNTIME_DIRECTORY="/run/tinysns"))
+    text, problem = failed_starts.reason(tmp_path, "slave")
+    assert problem.code == code
+    assert error() == f"sns: {text}\n", "people get only the text"
+    assert with_remedy(problem).startswith(text), "the script and the table of advice give the same step"
 
 
 def test_without_a_service_manager_the_reason_is_only_printed(

@@ -29,7 +29,6 @@ from tinysns.domain import events
 from tinysns.domain.advice import Place, next_step, with_remedy
 from tinysns.domain.events import Elected, Ended
 from tinysns.domain.problems import Code, Problem
-from tinysns.operators import older
 from tinysns.operators.evidence import overview_of
 from tinysns.operators.overview import Writes
 from tinysns.operators.status import (
@@ -43,7 +42,7 @@ from tinysns.operators.status import (
 )
 from tinysns.runtime import failed_starts, recent_log
 from tinysns.runtime.access import no_address, with_closed_folder
-from tinysns.runtime.discovery import place_in
+from tinysns.runtime.discovery import guess_place_of_folder, guess_place_of_slaves, place_in
 from tinysns.runtime.settings import MIN_RESERVE_MB, MasterSettings, RouterSettings, SettingsError, SlaveSettings, load
 
 T = TypeVar("T")
@@ -89,7 +88,7 @@ class CannotLook(click.ClickException):
 
     def __init__(self, sentence: str, config: Path) -> None:
         self.problem = with_closed_folder(Problem(Code.SETTINGS_UNUSABLE, sentence), config)
-        self.place = place_in(config / "client.toml") or older.place_of_folder(config)
+        self.place = place_in(config / "client.toml") or guess_place_of_folder(config)
         super().__init__(f"{self.problem.sentence}; {next_step(self.problem, self.place)}")
 
 
@@ -141,7 +140,7 @@ def look(config: Path) -> Known:
         states = SlaveState(slave.listen, _NOT_ASKED), MasterState(own, _NOT_ASKED), RouterState(router, _NOT_ASKED)
     else:
         states = asyncio.run(ask())
-    place = place_in(config / "client.toml") or older.place_of([slave.listen])
+    place = place_in(config / "client.toml") or guess_place_of_slaves([slave.listen])
     is_deployed = place is Place.DEPLOYED  # a playground has neither systemd nor a journal
     without_systemd = Unit("slave", failure=failed_starts.reason(slave.runtime, "slave"))
     slave_unit = read_unit("slave", slave.runtime) if is_deployed else without_systemd
@@ -240,7 +239,7 @@ def _causes(known: Known) -> Iterator[Problem]:
     if known.router.unreachable and known.router_unit is not None:
         yield from _of_silent_unit(known.router_unit, known.router.unreachable)
     elif known.router.unreachable and known.has_backup_router and not known.slave.unreachable:
-        yield causes.of_backup_router(known.router, known.slave, known.log)
+        yield causes.of_backup_router(known.router, known.slave)
 
 
 def _of_silent_unit(unit: Unit, unreachable: str) -> Iterator[Problem]:

@@ -11,5 +11,5 @@ def encode_problem(problem: Problem | None) -> problem_pb2.Problem | None:
 
 
 def decode_problem(message: problem_pb2.Problem) -> Problem | None:
-    """Return None for a field that is not set, as in each message of a release without codes."""
+    """Return None for a field that is not set."""
     return Problem(message.code, message.sentence, dict(message.fields)) if message.code else None

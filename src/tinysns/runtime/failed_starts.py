@@ -8,7 +8,8 @@ few marks in its runtime folder. After each exit, the unit deletes one mark, and
 Masters leave no marks: their slaves have a back-off.
 
 Reading the reason needs no library and no root. NAME.failure has it as text, and NAME.problem as data. If Python itself
-cannot run, the unit writes only NAME.failure, from a shell.
+cannot run, the unit writes only NAME.failure, with the output of roles/cluster/templates/sns.j2: the text, and then a
+line with the data.
 """
 
 import contextlib
@@ -37,7 +38,7 @@ class Reason(NamedTuple):
     """Why the last start of a process has failed."""
 
     text: str = ""  # with the remedy; empty: no start has failed
-    problem: Problem | None = None  # None if a shell or an earlier release has written the text
+    problem: Problem | None = None  # None: no start has failed
 
 
 def cannot_start(name: str, why: CannotStart) -> int:
@@ -98,7 +99,10 @@ def reason(folder: Path, name: str) -> Reason:
         data = json.loads(_data(folder, name).read_bytes())
         if data["text"].strip() == text:  # otherwise, the data is that of an earlier failure
             return Reason(text, Problem(**data["problem"]))
-    return Reason(text)
+    message, _, last_line = text.rpartition("\n")
+    with contextlib.suppress(ValueError, TypeError):  # the last line is no data
+        return Reason(message, Problem(**json.loads(last_line)))
+    return Reason(text, Problem(Code.START_FAILED, text) if text else None)
 
 
 def delete_reason(folder: Path, name: str) -> None:
