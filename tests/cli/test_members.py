@@ -2,8 +2,6 @@
 
 import json
 
-import pytest
-
 from tests.cli.conftest import Sns
 from tests.client.double import Service
 from tinysns.domain.membership import Part
@@ -22,10 +20,9 @@ def test_the_members_are_shown(service: Service, sns: Sns) -> None:
     assert found == {**group, "hosts": hosts, "down": [], "readers": [], "next_node": 8}
 
 
-@pytest.mark.parametrize(("remove", "promote"), [("--remove", "--promote"), ("--dismiss", "--admit")])
-def test_a_member_is_removed_and_another_added(service: Service, sns: Sns, remove: str, promote: str) -> None:
+def test_a_member_is_removed_and_another_added(service: Service, sns: Sns) -> None:
     service.cluster.voters = {1, 2, 7}
-    result = sns("members", remove, "7", promote, "3", "--json")
+    result = sns("members", "--remove", "7", "--promote", "3", "--json")
     assert result.exit_code == 0, result.stderr
     assert json.loads(result.output)["voters"] == [1, 2, 3]
     asked = [(7, Part.NONE), (7, Part.NONE), (3, Part.LEARNER), (3, Part.VOTER)]

@@ -143,8 +143,6 @@ EXPECTED = {
             "load_cause": CAUSE,
             "data_cause": CAUSE,
             "compared_seconds_ago": 58.0,
-            "trouble": "problem",
-            "fsync": True,
         }
     ],
     "slaves": [
@@ -165,13 +163,11 @@ EXPECTED = {
             "master_problem": "master_problem",
             "master_cause": CAUSE,
             "backup_router_cause": CAUSE,
-            "master_trouble": "master_problem",
         }
     ],
     "backup_routers": [],
     "unreported_slaves": [],
 }
-EXPECTED |= {"troubles": EXPECTED["problems"], "deputies": []}
 
 
 def test_json_fields_keep_their_names_and_places(sns: Sns, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -68,16 +68,6 @@ def test_the_leader_is_shown_with_time_and_reason() -> None:
     assert found["because"] == ELECTED.reason
 
 
-def test_lines_that_an_earlier_release_logged_are_shown() -> None:
-    story = "leader h1 of term 6 is lost (its link ended); after 5.0 ms: leader h3 in term 7"
-    ended = "the master (pid 40) has ended: killed by SIGKILL; starting the next one"
-    elected = Entry(NOW - 60, "master", 41, "INFO", story, "h3", 7)
-    found = said(known(log=(Entry(NOW - 90, "slave", 20, "WARNING", ended), elected)))
-    assert found["leads"].endswith(" (1m00s), term 7")
-    assert found["because"] == story
-    assert found["matters"].endswith(f"slave: {ended}")
-
-
 def test_the_last_events_of_this_host_are_shown() -> None:
     found = said(known())
     assert "pid 41" in found["master"]

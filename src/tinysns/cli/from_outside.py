@@ -38,11 +38,11 @@ async def check(settings: SlaveSettings | RouterSettings) -> list[Problem]:
 
 
 async def _closed_for(slave: str, addresses: Collection[str]) -> list[str] | None:
-    """Return None if the slave does not answer. A slave that refuses the call, as older ones do, reports nothing."""
+    """Return None if the slave does not answer. A slave that refuses the call reports nothing."""
     request = slave_pb2.CallBackRequest(addresses=addresses)
     try:
         async with open_channel(slave) as channel:
             reply = await calls.call_back(channel)(request, timeout=_ANSWER_SECONDS)
     except grpc.aio.AioRpcError as e:
-        return [] if e.code() in (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.PERMISSION_DENIED) else None
+        return [] if e.code() is grpc.StatusCode.PERMISSION_DENIED else None
     return list(reply.closed)

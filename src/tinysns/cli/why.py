@@ -301,9 +301,7 @@ def _leadership(known: Known) -> Iterator[tuple[str, str]]:
 
 def _reason(election: recent_log.Entry, earlier: Sequence[recent_log.Entry]) -> str:
     """Return what this host knows about the end of the previous leader. `earlier`: the log before the election."""
-    if not isinstance(election.event, Elected):  # an earlier release logged it
-        return election.text
-    if election.event.lost:
+    if isinstance(election.event, Elected) and election.event.lost:
         return election.event.reason
     previous = next((entry for entry in reversed(earlier) if entry.leader), None)
     if previous is not None and previous.pid == election.pid:

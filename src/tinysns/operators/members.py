@@ -139,7 +139,7 @@ class _MemberCalls:
                 raise UpgradeNeeded(
                     f"cannot raise the level while {leader.name} runs an older release; run playbooks/upgrade.yml"
                 )
-            if leader.level and leader.level == leader.release_level:
+            if leader.level == leader.release_level:
                 return found
             await self._ask(leader.address, calls.raise_level, master_pb2.RaiseLevelRequest(), refusals.note)
 

@@ -113,7 +113,7 @@ class MasterState:
     def has_removed(self, master: "MasterState") -> bool:
         """Whether the log of this master shows the removal of `master`.
 
-        No node id is used twice, so even a master that is behind is right. One of release 0.2.0 never shows it.
+        No node id is used twice, so even a master that is behind is right.
         """
         is_missing = master.node not in self.voters + self.learners
         return master.cluster_id == self.cluster_id and is_missing and 0 < master.node < self.next_node

@@ -227,7 +227,7 @@ def _of_members(cluster: ClusterState, leader: MasterState) -> Iterator[Symptom]
             yield differs(m.name, "is not a member", spares_quorum=m.reader)
         elif not m.reader and m.name not in without_snapshot:  # that cause has the better advice
             yield differs(m.name, "has no vote yet")
-    # A master of release 0.2.0 lists nobody, so the nodes of masters that do not answer can be unknown.
+    # A master that neither responds nor is listed has reported too, but its node is unknown.
     nameless = set(leader.voters) - {m.node for m in listed.values()}
     if (count := len(nameless) - sum(m.name not in listed for m in cluster.masters)) > 0:
         sentence = f"only {len(leader.voters) - count} of {len(leader.voters)} voters have reported to the routers"
