@@ -23,7 +23,7 @@ from chaos.runner.preflight import check_healthy
 from chaos.waiting import NotYet, complete, retry
 from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster
-from tinysns.operators.status import MasterState
+from tinysns.operators.states import MasterState
 from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import master_pb2

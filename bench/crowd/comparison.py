@@ -10,7 +10,7 @@ from bench.crowd.cluster import CrowdCluster
 from bench.results import Measure, single
 from chaos.errors import CannotRun
 from chaos.hosts.status import look
-from tinysns.operators.status import MasterState
+from tinysns.operators.states import MasterState
 
 _POLL_SECONDS = 1.0
 _STATUS_SHARE = 0.05  # of the time that has passed is the pause between two queries, which also cost the masters CPU

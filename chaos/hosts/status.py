@@ -16,17 +16,8 @@ from chaos.records.kinds import ProcessIdentity, Target
 from chaos.waiting import NotYet, complete
 from tinysns.domain.problems import Code
 from tinysns.operators.health import findings_of
-from tinysns.operators.status import (
-    ClusterStatus,
-    Digest,
-    MasterState,
-    RouterState,
-    SlaveState,
-    digest,
-    master_state,
-    router_state,
-    slave_state,
-)
+from tinysns.operators.states import MasterState, RouterState, SlaveState
+from tinysns.operators.status import ClusterStatus, Digest, digest, master_state, router_state, slave_state
 from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.wire.v1 import router_pb2

@@ -12,7 +12,7 @@ from chaos.hosts.status import ClusterView, look
 from chaos.records.kinds import Target, fault_name, kind_name, stored_kind, stored_target, target_name
 from chaos.records.plan import KILLS, Plan
 from chaos.waiting import NotYet, retry
-from tinysns.operators.status import MasterState, RouterState, SlaveState
+from tinysns.operators.states import MasterState, RouterState, SlaveState
 
 Name = tuple[str, str]  # kind and target, as in the registry
 

@@ -10,7 +10,8 @@ from tinysns.domain.advice import Place, next_step
 from tinysns.domain.problems import Code, Problem
 from tinysns.operators.evidence import overview_of
 from tinysns.operators.health import findings_of
-from tinysns.operators.status import ClusterStatus, KnownMaster, RouterState, SlaveState, state_in
+from tinysns.operators.states import KnownMaster, RouterState, SlaveState
+from tinysns.operators.status import ClusterStatus, state_in
 from tinysns.rpc.problems import encode_problem
 from tinysns.wire.v1 import master_pb2
 

@@ -3,7 +3,8 @@
 from tinysns.domain.advice import Place, next_step
 from tinysns.domain.problems import Code, Problem
 from tinysns.operators.health import findings_of
-from tinysns.operators.status import ClusterStatus, KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
+from tinysns.operators.states import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
+from tinysns.operators.status import ClusterStatus
 
 
 def steps_with(slave: SlaveState) -> list[str]:

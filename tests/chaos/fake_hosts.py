@@ -9,7 +9,7 @@ from types import SimpleNamespace
 from chaos.hosts.inventory import Inventory, InventoryHost
 from chaos.hosts.remotes import RemoteError
 from chaos.hosts.status import ClusterView
-from tinysns.operators.status import KnownMaster, MasterState, RouterState, SlaveState
+from tinysns.operators.states import KnownMaster, MasterState, RouterState, SlaveState
 from tinysns.runtime.access import user_name
 
 HOSTS = tuple(

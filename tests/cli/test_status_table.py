@@ -9,7 +9,8 @@ import pytest
 from tinysns.cli import status_table
 from tinysns.domain.advice import Place
 from tinysns.domain.problems import Code, Problem
-from tinysns.operators.status import ClusterStatus, KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
+from tinysns.operators.states import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
+from tinysns.operators.status import ClusterStatus
 
 HOSTS = ("h1", "h2", "h3")
 ADDRESSES = {name: f"10.0.0.{i}" for i, name in enumerate(HOSTS, start=1)}

@@ -21,7 +21,7 @@ from tinysns.domain.advice import Place
 from tinysns.domain.events import Elected, Ended
 from tinysns.domain.problems import Code, Problem
 from tinysns.local.local_settings import LocalHost, settings_files, to_toml
-from tinysns.operators.status import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
+from tinysns.operators.states import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 from tinysns.runtime.errors import CannotStart
 from tinysns.runtime.failed_starts import Reason
 from tinysns.runtime.recent_log import Entry

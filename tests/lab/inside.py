@@ -17,7 +17,8 @@ import uvloop
 
 from tinysns.client import Client, Definite, Limits, SnsError, Unreachable
 from tinysns.domain.writes import Answer, Outcome, Post
-from tinysns.operators.status import ClusterStatus, RouterState, cluster_status, digest, master_state, slave_state
+from tinysns.operators.states import RouterState
+from tinysns.operators.status import ClusterStatus, cluster_status, digest, master_state, slave_state
 
 ADDRESSES = {f"h{number}": f"10.67.0.{10 + number}" for number in range(1, 7)}
 MASTERS = {name: f"{address}:3011" for name, address in ADDRESSES.items()}

@@ -21,7 +21,8 @@ from tinylab import settings, ssh
 
 from chaos.measures.downtime import longest_ns
 from tests.lab.inside import Traffic
-from tinysns.operators.status import ClusterStatus, MasterState, RouterState, SlaveState
+from tinysns.operators.states import MasterState, RouterState, SlaveState
+from tinysns.operators.status import ClusterStatus
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 LAB = str(REPOSITORY / "lab/hosts")

@@ -12,7 +12,7 @@ import pytest
 
 from tests.lab.own_lab import Lab
 from tests.lab.service import DATA, FEW, FLOOD, HOSTS, SLAVE, Failed, Load, Seen, Service, run
-from tinysns.operators.status import MasterState
+from tinysns.operators.states import MasterState
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]  # the first test deploys
 

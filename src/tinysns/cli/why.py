@@ -31,15 +31,8 @@ from tinysns.domain.events import Elected, Ended
 from tinysns.domain.problems import Code, Problem
 from tinysns.operators.evidence import overview_of
 from tinysns.operators.overview import Writes
-from tinysns.operators.status import (
-    ClusterStatus,
-    MasterState,
-    RouterState,
-    SlaveState,
-    master_state,
-    router_state,
-    slave_state,
-)
+from tinysns.operators.states import MasterState, RouterState, SlaveState
+from tinysns.operators.status import ClusterStatus, master_state, router_state, slave_state
 from tinysns.runtime import failed_starts, recent_log
 from tinysns.runtime.access import no_address, with_closed_folder
 from tinysns.runtime.discovery import guess_place_of_folder, guess_place_of_slaves, place_in

@@ -15,7 +15,8 @@ from tinysns.client._links.reasons import reason
 from tinysns.client._links.retry import Refusals
 from tinysns.client.errors import Definite, Indefinite, Unreachable, UpgradeNeeded
 from tinysns.domain.membership import Part
-from tinysns.operators.status import Call, ClusterStatus, MasterState, Reply, Request, cluster_status
+from tinysns.operators.states import MasterState
+from tinysns.operators.status import Call, ClusterStatus, Reply, Request, cluster_status
 from tinysns.rpc import calls
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.rpc.failures import info

@@ -9,7 +9,8 @@ from tinysns.client.errors import Unreachable
 from tinysns.domain.events import Event
 from tinysns.operators.evidence import overview_of
 from tinysns.operators.overview import overview
-from tinysns.operators.status import ClusterStatus, SlaveState, cluster_status, recent_log_of
+from tinysns.operators.states import SlaveState
+from tinysns.operators.status import ClusterStatus, cluster_status, recent_log_of
 from tinysns.play.live import PageState
 from tinysns.play.slow_motion import Failover, logged_failover
 from tinysns.play.state import MASTER, ROUTER, SLAVE, Cards, Host, Report

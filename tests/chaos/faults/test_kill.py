@@ -19,7 +19,7 @@ from chaos.hosts.status import ClusterView
 from chaos.records.kinds import ProcessIdentity
 from chaos.runner.preflight import read_faults
 from tests.chaos.fake_hosts import HOSTS, FakeHosts, cluster
-from tinysns.operators.status import MasterState, RouterState, SlaveState
+from tinysns.operators.states import MasterState, RouterState, SlaveState
 
 pytestmark = pytest.mark.seconds
 
