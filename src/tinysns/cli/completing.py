@@ -53,7 +53,7 @@ def _find_master(endpoints: client_config.Endpoints) -> str:
 
 
 def _addresses(routers: Sequence[str]) -> Iterator[str]:
-    from tinysns.client._routes.lookup import addresses_of
+    from tinysns.rpc.lookup import addresses_of
 
     for router in routers:
         with contextlib.suppress(OSError):  # an unknown name

@@ -21,7 +21,6 @@ from weakref import WeakSet
 from tinysns.client._links.picker import Picker
 from tinysns.client._links.pool import Pool
 from tinysns.client._process import check_loop, enter_process
-from tinysns.client._routes.lookup import look_up
 from tinysns.client._routes.routes import Routes
 from tinysns.client._writes.outbox import Outbox
 from tinysns.client.errors import Unreachable
@@ -36,6 +35,7 @@ from tinysns.domain.writes import SESSION_WINDOW
 from tinysns.rpc.bearer import check_token
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import Opener
+from tinysns.rpc.lookup import look_up
 from tinysns.rpc.tls import MASTER, ROUTER, opener_for_clients
 from tinysns.runtime import discovery
 from tinysns.runtime.tasks import Tasks
@@ -178,7 +178,7 @@ class Client(Reads):
     async def _connect(self) -> None:
         try:
             with self._waits.waiting("the connection to the service"):
-                addresses = await look_up(self._routers, self._limits.connect_seconds)
+                addresses = await look_up(self._routers, self._limits.connect_seconds, Unreachable)
                 pool = self._pool
                 self._routes = Routes(addresses, self._tasks, pool.set_route, self._to_router, pool.until_linked)
                 await self._routes.find(self._limits.connect_seconds)

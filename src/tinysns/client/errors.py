@@ -4,7 +4,7 @@ In case of doubt, a failure is indefinite. Callers may repeat a definite one, an
 would then take effect twice. The two terms come from jepsen-io/maelstrom.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from enum import StrEnum
 from typing import ClassVar, TypeVarTuple
 
@@ -14,6 +14,7 @@ from tinysns.domain.writes import (
     Write,
 )
 from tinysns.rpc.failures import rejection
+from tinysns.rpc.reasons import NO_ANSWER, NO_ROUTE, NOT_LISTENING
 
 _Arguments = TypeVarTuple("_Arguments")
 
@@ -113,6 +114,13 @@ def definite(reason: Reason, sentence: str) -> Definite:
     """Return the error with this reason."""
     error = {Reason.CURSOR_AHEAD: CursorAhead, Reason.UPGRADE_NEEDED: UpgradeNeeded}.get(reason, Definite)(sentence)
     error.reason = reason
+    return error
+
+
+def no_router_answers(replies: Mapping[str, str]) -> Unreachable:
+    """Return the error for the case that all routers have failed. `replies`: the reason for each address."""
+    error = Unreachable(f"no router answers (tried {'; '.join(map(': '.join, replies.items()))})")
+    error.nobody_there = {NO_ANSWER, NOT_LISTENING, NO_ROUTE}.issuperset(replies.values())
     return error
 
 

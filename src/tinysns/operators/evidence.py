@@ -3,9 +3,9 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
-from tinysns.client._links.reasons import NOT_LISTENING
 from tinysns.operators.overview import Member, Overview, Role, overview
 from tinysns.operators.states import ClusterState, MasterState
+from tinysns.rpc.reasons import NOT_LISTENING
 
 
 def overview_of(cluster: ClusterState) -> Overview:

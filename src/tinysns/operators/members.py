@@ -11,8 +11,6 @@ from typing import Self
 
 import grpc
 
-from tinysns.client._links.reasons import reason
-from tinysns.client._links.retry import Refusals
 from tinysns.client.errors import Definite, Indefinite, Unreachable, UpgradeNeeded
 from tinysns.domain.membership import Part
 from tinysns.operators.states import MasterState
@@ -20,10 +18,13 @@ from tinysns.operators.status import Call, ClusterStatus, Reply, Request, cluste
 from tinysns.rpc import calls
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.rpc.failures import info
+from tinysns.rpc.reasons import reason
 from tinysns.wire.v1 import master_pb2
 
 ANSWER_SECONDS = 10.0
 POLL_SECONDS = 0.1
+# The part of its deadline for which `raise_level` waits for a member. A try that the deadline cuts off is indefinite.
+_WAITING_SHARE = 0.5
 
 
 async def remove(
@@ -77,16 +78,31 @@ async def raise_level(
 
     Raise Definite if a member runs an earlier release, or stays down. For parameters and other errors, see `remove`.
     """
-    refusals = Refusals(deadline_seconds)
-    try:
-        return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, lambda it: it.raise_level(refusals))
-    except Unreachable as e:
-        raise Indefinite(f"{e}; an earlier try may have raised the level") from None
+    refusals = _Refusals(deadline_seconds)
+    return await _MemberCalls(routers, ca, to_master).within(deadline_seconds, lambda it: it.raise_level(refusals))
 
 
 async def look(routers: Sequence[str], deadline_seconds: float, ca: str | Path | None = None) -> ClusterStatus:
     """Return the status as soon as there is a leader. Raise Indefinite at the deadline."""
     return await _MemberCalls(routers, ca).within(deadline_seconds, _MemberCalls.status)
+
+
+class _Refusals:
+    """The failed tries to raise the level, which decide whether the error is definite."""
+
+    def __init__(self, deadline_seconds: float) -> None:
+        self._give_up = asyncio.get_running_loop().time() + deadline_seconds * _WAITING_SHARE
+        self._may_have_applied = False
+
+    def note(self, error: grpc.aio.AioRpcError) -> None:
+        """If a member stays down, raise Definite, or Indefinite if an earlier try may have taken effect."""
+        cause, is_definite = info(error)
+        self._may_have_applied |= not is_definite
+        if cause == "MEMBER_DOWN" and asyncio.get_running_loop().time() > self._give_up:
+            sentence = error.details() or cause
+            if self._may_have_applied:
+                raise Indefinite(f"{sentence}; an earlier try may have raised the level") from None
+            raise Definite(sentence) from None
 
 
 class _MemberCalls:
@@ -133,7 +149,7 @@ class _MemberCalls:
                 return found
             self._obstacle = "no majority of the voters has applied the change yet"
 
-    async def raise_level(self, refusals: Refusals) -> ClusterStatus:
+    async def raise_level(self, refusals: _Refusals) -> ClusterStatus:
         while True:
             found, leader = await self._read_status()
             if any(master.release_level > leader.release_level for master in found.masters):
@@ -162,7 +178,7 @@ class _MemberCalls:
         leader: str,
         call: "Call[Request, Reply]",
         request: Request,
-        on_error: Callable[[BaseException], None] = lambda _: None,
+        on_error: Callable[[grpc.aio.AioRpcError], None] = lambda _: None,
     ) -> None:
         """Ask the leader for a change. Raise Definite if it is unsafe or not permitted."""
         try:

@@ -4,11 +4,11 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
-from tinysns.client._links.reasons import NOT_LISTENING
 from tinysns.domain.problems import Code, Problem, problem
 from tinysns.operators.evidence import is_connected, leader_of, members_of, overview_of
 from tinysns.operators.overview import Overview, Role, Writes
 from tinysns.operators.states import ClusterState, MasterState, RouterState, SlaveState
+from tinysns.rpc.reasons import NOT_LISTENING
 
 
 class Kind(Enum):

@@ -24,17 +24,17 @@ from functools import partial
 import grpc
 
 from tinysns.client._links import timing
-from tinysns.client._links.reasons import NO_ANSWER, no_router_answers, reason
 from tinysns.client._links.retry import Backoff, turn_in_crowd
 from tinysns.client._links.watchdog import Watchdog
 from tinysns.client._routes.lookout import Lookout, next_route
-from tinysns.client.errors import Unreachable
+from tinysns.client.errors import Unreachable, no_router_answers
 from tinysns.client.route import Route, decode
 from tinysns.domain import pace
 from tinysns.domain.addresses import check_address
 from tinysns.rpc import calls
 from tinysns.rpc.channels import Opener
 from tinysns.rpc.failures import info
+from tinysns.rpc.reasons import NO_ANSWER, reason
 from tinysns.runtime.tasks import Tasks
 from tinysns.runtime.time_limit import TimeLimit
 from tinysns.wire.v1 import router_pb2

@@ -1,24 +1,14 @@
 """Explain failed calls to people who do not know gRPC."""
 
 import re
-from collections.abc import Mapping
 
 import grpc
 
-from tinysns.client.errors import Unreachable
-
 NO_ANSWER = "no answer in time"
 NOT_LISTENING = "nothing listens there"
-_NO_ROUTE = "no route to that address"
+NO_ROUTE = "no route to that address"
 # The words of gRPC for a connection that has ended.
 _LOST = re.compile("Connection reset|Broken pipe|GOAWAY|RST_STREAM|Cancelling all calls|ping timeout|End of TCP")
-
-
-def no_router_answers(replies: Mapping[str, str]) -> Unreachable:
-    """Return the error for the case that all routers have failed. `replies`: the reason for each address."""
-    error = Unreachable(f"no router answers (tried {'; '.join(map(': '.join, replies.items()))})")
-    error.nobody_there = {NO_ANSWER, NOT_LISTENING, _NO_ROUTE}.issuperset(replies.values())
-    return error
 
 
 def reason(error: grpc.aio.AioRpcError) -> str:
@@ -33,7 +23,7 @@ def reason(error: grpc.aio.AioRpcError) -> str:
     if "refused" in details:
         return NOT_LISTENING
     if "unreachable" in details.lower() or "No route" in details:
-        return _NO_ROUTE
+        return NO_ROUTE
     if error.code() is grpc.StatusCode.UNIMPLEMENTED or "HTTP/2" in details:
         return "another kind of server listens there; check the port"
     if details == "Socket closed" or details.endswith(": Socket closed"):

@@ -9,14 +9,13 @@ import threading
 from collections.abc import Sequence
 from concurrent.futures import Future
 
-from tinysns.client.errors import Unreachable
 from tinysns.domain.addresses import is_literal
 from tinysns.runtime.tasks import start_task
 from tinysns.runtime.time_limit import TimeLimit
 
 
-async def look_up(routers: Sequence[str], seconds: float) -> tuple[str, ...]:
-    """Return the literal addresses of these routers, in their order. Raise Unreachable if there is none.
+async def look_up(routers: Sequence[str], seconds: float, error: type[Exception]) -> tuple[str, ...]:
+    """Return the literal addresses of these routers, in their order. Raise `error` if there is none.
 
     Leave out names that are unknown, or whose look-up takes longer than `seconds`.
     """
@@ -36,7 +35,7 @@ async def look_up(routers: Sequence[str], seconds: float) -> tuple[str, ...]:
         await asyncio.gather(*(start_task(f"look up {router}", ask(router)) for router in reasons))
     if not any(found.values()):
         tried = "; ".join(map(": ".join, reasons.items()))
-        raise Unreachable(f"cannot look up any router ({tried}); check the name, or use an IP address")
+        raise error(f"cannot look up any router ({tried}); check the name, or use an IP address")
     return tuple(dict.fromkeys(address for addresses in found.values() for address in addresses))
 
 
