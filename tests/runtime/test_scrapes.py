@@ -32,7 +32,7 @@ async def test_one_thread_answers_despite_many_idle_connections(monkeypatch: pyt
 
     address = f"127.0.0.1:{free_ports(1)[0]}"
     before = {*threading.enumerate()}
-    metrics.serve(address, read)
+    scrapes.serve(address, read)
     host, _, port = address.partition(":")
     silent = [socket.create_connection((host, int(port))) for _ in range(3)]
     for connection in silent[1:]:
@@ -63,7 +63,7 @@ async def test_an_early_disconnect_leaves_no_traceback(
     monkeypatch.setattr(scrapes._Scrape, "handle", handle_after_the_first_bytes)
     monkeypatch.setattr(scrapes._Scrape, "timeout", 60.0)
     address = f"127.0.0.1:{free_ports(1)[0]}"
-    metrics.serve(address, read)
+    scrapes.serve(address, read)
     host, _, port = address.partition(":")
     for _ in range(5):
         connection = socket.create_connection((host, int(port)))
@@ -91,7 +91,7 @@ async def test_while_the_event_loop_hangs_prometheus_gets_the_figures_of_the_pro
 
     monkeypatch.setattr(scrapes, "_READ_SECONDS", 0.01)
     address = f"127.0.0.1:{free_ports(1)[0]}"
-    metrics.serve(address, read)
+    scrapes.serve(address, read)
 
     def scrape() -> str:
         with urllib.request.urlopen(f"http://{address}/metrics", timeout=60) as answer:

@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 
 import tinysns.runtime.grpc_defaults  # noqa: F401  # before gRPC
-from tinysns.runtime import failed_starts, metrics, systemd
+from tinysns.runtime import failed_starts, systemd
 from tinysns.runtime.process_name import name_process
 
 
@@ -21,7 +21,10 @@ def _serve(config: Path) -> int:
         server = RoutingServer(settings, process.crash)
         await server.start()
         try:
-            metrics.serve(settings.metrics, server.figures)
+            if settings.metrics:
+                from tinysns.runtime import scrapes  # imported here because it takes 15 ms
+
+                scrapes.serve(settings.metrics, server.figures)
             failed_starts.started("router")
             await process.stopping.wait()
             systemd.notify("STOPPING=1")

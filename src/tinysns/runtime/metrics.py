@@ -1,7 +1,7 @@
 """Metrics for Prometheus. Their values are read at each request, and at no other time."""
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 
@@ -28,14 +28,3 @@ class Figure(NamedTuple):
     value: float | Mapping[tuple[str, ...], float | Histogram]
     meaning: str
     labels: tuple[str, ...] = ()
-
-
-def serve(address: str, read: Callable[[], Iterable[Figure]]) -> None:
-    """Serve metrics at `address`, such as "127.0.0.1:3021", until the process ends. Do nothing if it is empty.
-
-    If the port cannot be used, log an error and go on without metrics.
-    """
-    if address:
-        from tinysns.runtime import scrapes  # imported here because it takes 15 ms
-
-        scrapes.answer(address, read)

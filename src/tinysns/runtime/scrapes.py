@@ -29,8 +29,11 @@ _READ_SECONDS = 2.0  # Prometheus waits for one scrape interval at most, 5 s by 
 _SILENT_SECONDS = 1.0  # a connection without a request is closed after this, because others wait
 
 
-def answer(address: str, read: Read) -> None:
-    """Serve metrics at `address` in a new thread. If the port cannot be used, log an error."""
+def serve(address: str, read: Read) -> None:
+    """Serve metrics at `address`, such as "127.0.0.1:3021", until the process ends.
+
+    If the port cannot be used, log an error and go on without metrics.
+    """
     registry = CollectorRegistry()
     ProcessCollector(registry=registry)
     registry.register(_Collector(asyncio.get_running_loop(), read))
