@@ -204,17 +204,13 @@ def foreign(_: bytes) -> bytes:
 
 
 WRONG_FILES: dict[str, Callable[[bytes], bytes]] = {
-    "is compressed with gzip; unpack it with `gunzip": gzip.compress,
-    "is compressed with xz; unpack": lzma.compress,
-    "is compressed with bzip2; unpack": bz2.compress,
     "is encrypted with ansible-vault; give": lambda data: b"$ANSIBLE_VAULT;1.1;AES256\n" + data.hex().encode(),
-    "is a tar archive; unpack": tar_of,
     "is truncated: it has 40,960 of": lambda data: data[: 10 * PAGE_BYTES],
     "is truncated: it has only 10 bytes; copy": lambda data: data[:10],
     "does not end with its checksum, so it was truncated": lambda data: data[:-10],
     "does not end with its checksum, so it was truncated or extended": lambda data: data + b"\n",
     "is empty; copy": lambda _: b"",
-    "is not a backup of Tiny SNS: it is no SQLite database; use": lambda _: b"posts\n",
+    "is not a backup of Tiny SNS: it is no SQLite database; unpack": lambda _: b"posts\n",
     "is not a backup of Tiny SNS: it is the SQLite database of another program; use": foreign,
     "has a wrong checksum": lambda data: data[:-PAGE_BYTES] + bytes(PAGE_BYTES),
 }
@@ -226,8 +222,16 @@ def test_a_wrong_file_gets_one_sentence_with_its_name_and_the_cause(intact: byte
     status, output = sns_backup("--verify", backup)
     assert (status, output.count("\n")) == (1, 1)
     assert f"{backup} {cause}" in output
-    if cause.startswith(("is encrypted", "is compressed")):
+    if cause.startswith("is encrypted"):
         assert sns_backup("--salvage", backup, backup.with_name("salvaged.db")) == (status, output)
+
+
+@pytest.mark.parametrize("pack", [gzip.compress, lzma.compress, bz2.compress, tar_of])
+def test_a_packed_backup_gets_the_advice_to_unpack_it(intact: bytes, backup: Path, pack: Callable) -> None:
+    backup.write_bytes(pack(intact))
+    for arguments in (("--verify", backup), ("--salvage", backup, backup.with_name("salvaged.db"))):
+        status, output = sns_backup(*arguments)
+        assert (status, output.count("\n"), str(backup) in output, "unpack it" in output) == (1, 1, True, True)
 
 
 def test_an_edited_backup_is_salvaged_whole(backup: Path) -> None:

@@ -2,8 +2,7 @@
 
     pages of the database | "tinysns-sha256:" | their SHA-256
 
-SQLite ignores what follows its last page, and so do releases up to 0.7.0, whose backups have no checksum. A checksum in
-a table would instead survive a restore by such a release, and be wrong in all later backups.
+SQLite ignores what follows its last page. Backups of releases up to 0.7.0 have no checksum.
 
 The control machine runs this module through scripts/check_backup, so it and its imports must work with Python 3.9.
 """
@@ -31,16 +30,9 @@ _SQLITE = b"SQLite format 3\0"
 # of pages, the schema version, the application id, and the change counter at which that number of pages was written
 _HEADER = struct.Struct(">16xHB5xII28xI4xI20xI4x")
 _NEWEST_FORMAT = 2
-_COMPRESSED = {
-    b"\x1f\x8b": ("gzip", "gunzip < {} > unpacked.db"),
-    b"\xfd7zXZ\0": ("xz", "unxz < {} > unpacked.db"),
-    b"BZh": ("bzip2", "bunzip2 < {} > unpacked.db"),
-    b"\x28\xb5\x2f\xfd": ("zstd", "unzstd < {} > unpacked.db"),
-    b"PK\3\4": ("zip", "unzip {}"),
-}
 _VAULT = b"$ANSIBLE_VAULT"
-_TAR, _TAR_OFFSET = b"ustar", 257
 _COPY_AGAIN = "copy it again, or use another backup"
+_USE_A_BACKUP = "use a file that playbooks/backup.yml has made"
 
 
 @dataclass(frozen=True)
@@ -123,7 +115,7 @@ def salvage_advice(path: Path) -> str:
 
 def _verify_bytes(path: Path, file: BinaryIO) -> bool:
     size_bytes = path.stat().st_size
-    require_unpacked(path)
+    require_plain(path)
     start = file.read(_HEADER.size)
     is_sqlite = _SQLITE.startswith(start[: len(_SQLITE)])
     if is_sqlite and len(start) < _HEADER.size:
@@ -144,9 +136,12 @@ def _verify_bytes(path: Path, file: BinaryIO) -> bool:
         if _MARK.startswith(file.read(len(_MARK))):
             problem = f"{path} does not end with its checksum, so it was truncated or extended"
             raise StateError(problem, f"copy it again, {other_backup(path)}")
-    if not is_sqlite or application != APPLICATION_ID:
-        kind = "it is the SQLite database of another program" if is_sqlite else "it is no SQLite database"
-        raise StateError(f"{path} is not a backup of Tiny SNS: {kind}", "use a file that playbooks/backup.yml has made")
+    if not is_sqlite:
+        problem = f"{path} is not a backup of Tiny SNS: it is no SQLite database"
+        raise StateError(problem, f"unpack it if it is compressed or an archive, or {_USE_A_BACKUP}")
+    if application != APPLICATION_ID:
+        problem = f"{path} is not a backup of Tiny SNS: it is the SQLite database of another program"
+        raise StateError(problem, _USE_A_BACKUP)
     if size_bytes < declared_bytes:
         problem = f"{path} is truncated: it has {size_bytes:,} of {declared_bytes:,} bytes"
         raise StateError(problem, f"copy it again, {other_backup(path)}")
@@ -158,25 +153,18 @@ def _verify_bytes(path: Path, file: BinaryIO) -> bool:
     return has_checksum
 
 
-def require_unpacked(path: Path) -> None:
-    """Raise StateError for an empty, encrypted or compressed file or an archive, or OSError."""
+def require_plain(path: Path) -> None:
+    """Raise StateError for an empty or encrypted file, or OSError."""
     with path.open("rb") as file:
-        start = file.read(_TAR_OFFSET + len(_TAR))
+        start = file.read(len(_VAULT))
     if not start:
         raise StateError(f"{path} is empty", _COPY_AGAIN)
-    quoted = shlex.quote(str(path))
-    if start.startswith(_VAULT):
+    if start == _VAULT:
         raise StateError(
             f"{path} is encrypted with ansible-vault",
             "give restore.yml the right password with --ask-vault-pass or --vault-password-file, or run"
-            f" `ansible-vault decrypt --output decrypted.db {quoted}`, and use the result",
+            f" `ansible-vault decrypt --output decrypted.db {shlex.quote(str(path))}`, and use the result",
         )
-    for magic, (kind, command) in _COMPRESSED.items():
-        if start.startswith(magic):
-            remedy = f"unpack it with `{command.format(quoted)}`, and use the result"
-            raise StateError(f"{path} is compressed with {kind}", remedy)
-    if start[_TAR_OFFSET:] == _TAR and not start.startswith(_SQLITE):
-        raise StateError(f"{path} is a tar archive", f"unpack it with `tar -xf {quoted}`, and use the result")
 
 
 def _sha256(file: BinaryIO, size_bytes: int) -> bytes:

@@ -74,7 +74,8 @@ def copy_valid_rows(source: Path, target: Path) -> Losses:
     ):
         reader, tables = _Reader(old), expected_tables()
         if not any(reader.columns(table, tables[table]) for table in _WITH_POSITIONS):
-            raise StateError(f"{source} has no readable table of Tiny SNS", "use another backup")
+            remedy = "unpack it if it is compressed or an archive, or use another backup"
+            raise StateError(f"{source} has no readable table of Tiny SNS", remedy)
         new.execute("BEGIN")
         for table in _WITH_POSITIONS:
             _copy_table(reader, new, table, tables[table], MAX_EXACT_INDEX)
