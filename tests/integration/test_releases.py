@@ -195,6 +195,7 @@ async def test_data_of_0_2_0_needs_all_voters_for_a_deletion_until_its_level_ris
         service.stop_slave(standby)
         async with service.client() as hasty:
             monkeypatch.setattr(retry, "_WAITING_SHARE", 0.0)
+            monkeypatch.setattr(members, "_WAITING_SHARE", 0.0)
             with pytest.raises(Definite, match=f"{standby} does not answer"):
                 await hasty.delete_post(first.author, first.position)
             with pytest.raises(Definite, match=f"{standby} does not answer"):

@@ -10,6 +10,5 @@ link.py                               the states of one connection
 write_stream.py, timeline_stream.py   its two streams, on stream.py
 watchdog.py, timeout.py               notice a silent master
 retry.py                              decides whether and when failed work is tried again
-reasons.py                            explains failures to people
 timing.py                             the durations, except those shared with the servers (domain/pace.py)
 """
