@@ -8,7 +8,7 @@ import sys
 
 ABSENT = ("fcntl", "grp", "pty", "pwd", "resource", "termios", "tty")
 ONLY_ON_LINUX = ("cryptography", "grpc_health", "grpc_reflection", "prometheus_client", "raftnode", "starlette")
-ONLY_ON_LINUX += ("uvicorn", "uvloop")
+ONLY_ON_LINUX += ("tomli_w", "uvicorn", "uvloop")
 # On the real system, these load other modules, which Linux lacks.
 PORTABLE = ("click", "grpc.aio", "prompt_toolkit", "rich.console", "shutil", "ssl", "subprocess", "uuid")
 

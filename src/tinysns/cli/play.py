@@ -10,7 +10,7 @@ from tinysns.cli import client_config, running
 from tinysns.course.texts import DIALECTS, SPRING2019
 
 EXIT_CANNOT_START = 2
-_LIBRARIES = ("cryptography", "starlette", "uvicorn")
+_LIBRARIES = ("cryptography", "starlette", "tomli_w", "uvicorn")
 
 
 def _check_hosts(context: click.Context, parameter: click.Parameter, hosts: int | None) -> int | None:
