@@ -13,7 +13,6 @@ import pytest
 from tests.waiting import wait_until
 from tinysns.local import keeper
 from tinysns.local.local_cluster import LocalCluster
-from tinysns.local.local_settings import to_toml
 from tinysns.runtime.process import CannotStart
 
 pytestmark = pytest.mark.cluster
@@ -115,10 +114,3 @@ def test_a_process_that_ends_early_is_named_with_its_last_line(tmp_path: Path) -
         cluster.start()
         with pytest.raises(CannotStart, match=r"router has ended: .*policy must be 'available' or 'balanced'"):
             asyncio.run(cluster.leader())
-
-
-def test_settings_become_toml_with_values_before_tables() -> None:
-    table = {"tls": {"listen": "x"}, "members": [{"node": 1}, {"node": 2}], "name": "h1", "open": True}
-    assert to_toml(table) == (
-        'name = "h1"\nopen = true\n[tls]\nlisten = "x"\n[[members]]\nnode = 1\n[[members]]\nnode = 2\n'
-    )

@@ -1,11 +1,12 @@
 """The settings files of a local cluster, with what a deploy writes into them (roles/*/templates). Pure."""
 
-import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import permutations
 from pathlib import Path
 from typing import Any, TypeAlias
+
+import msgspec
 
 Table: TypeAlias = Mapping[str, Any]
 """Values, tables, and lists of both."""
@@ -109,14 +110,5 @@ def certificate(folder: Path, name: str) -> tuple[Path, Path, Path]:
     return folder / "pki/ca.pem", own, own
 
 
-def to_toml(table: Table, path: str = "") -> str:
-    """Format a table as TOML. Values come first, because a line after a heading belongs to that subtable."""
-    values, tables = "", ""
-    for key, value in table.items():
-        if isinstance(value, Mapping):
-            tables += f"[{path}{key}]\n{to_toml(value, f'{path}{key}.')}"
-        elif isinstance(value, list) and value and isinstance(value[0], Mapping):
-            tables += "".join(f"[[{path}{key}]]\n{to_toml(one, f'{path}{key}.')}" for one in value)
-        else:
-            values += f"{key} = {json.dumps(value, ensure_ascii=False, default=str)}\n"
-    return values + tables
+def to_toml(table: Table) -> str:
+    return msgspec.toml.encode(table, enc_hook=str).decode()
