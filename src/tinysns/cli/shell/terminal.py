@@ -11,7 +11,7 @@ import signal
 import sys
 import termios
 from collections import deque
-from collections.abc import Callable, Coroutine, Iterable, Iterator
+from collections.abc import Coroutine, Iterable, Iterator
 from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar, Self, TypeVar
@@ -42,15 +42,6 @@ T = TypeVar("T")
 
 class _Input(Vt100Input):
     """Terminal input that keeps keys typed ahead."""
-
-    def attach(self, input_ready_callback: Callable[[], None]) -> contextlib.AbstractContextManager[None]:
-        """Defer the callback. uvloop handles input first, so keys could otherwise arrive before the history loads."""
-        loop = asyncio.get_running_loop()
-
-        def ready() -> None:
-            loop.call_soon(input_ready_callback)
-
-        return super().attach(ready)
 
     def cooked_mode(self) -> contextlib.AbstractContextManager[None]:
         """Stay in raw mode while printing above the line, so that the terminal does not echo keys."""
