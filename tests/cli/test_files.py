@@ -22,9 +22,8 @@ SAVED = [  # byte order mark, encoding and line end
     ("\ufeff", "utf-8", "\r\n"),
     ("\ufeff", "utf-16-le", "\r\n"),
     ("\ufeff", "utf-16-be", "\r"),
-    ("", "utf-16-le", "\n"),
-    ("\ufeff", "utf-32-le", "\n"),
 ]
+NEED_A_NAME = [("", "utf-16-le", "\n"), ("\ufeff", "utf-32-le", "\n"), ("\ufeff", "utf-32-be", "\r\n")]
 as_saved = pytest.mark.parametrize("form", SAVED, ids=repr)
 Form = tuple[str, str, str]
 
@@ -34,7 +33,7 @@ def saved(text: str, form: Form) -> bytes:
     return (mark + text.replace("\n", end)).encode(encoding)
 
 
-@as_saved
+@pytest.mark.parametrize("form", SAVED + NEED_A_NAME, ids=repr)
 async def test_lines_are_the_same_however_their_bytes_arrive(form: Form, monkeypatch: pytest.MonkeyPatch) -> None:
     async def byte_by_byte(stream: io.BytesIO) -> AsyncIterator[bytes]:
         while byte := stream.read(1):
@@ -43,21 +42,21 @@ async def test_lines_are_the_same_however_their_bytes_arrive(form: Form, monkeyp
     raw = saved("café\n\n東京 \U0001f600\nlast", form)
     for chunks in (lines._chunks, byte_by_byte):
         monkeypatch.setattr(lines, "_chunks", chunks)
-        batches = lines.lines(io.BytesIO(raw), None if form[0] or form[1] == "utf-8" else form[1])
+        batches = lines.lines(io.BytesIO(raw), None if form in SAVED else form[1])
         read = [(line.number, line.text()) async for batch in batches for line in batch]
         assert read == [(1, "café"), (2, ""), (3, "東京 \U0001f600"), (4, "last")]
 
 
-async def test_a_short_line_arrives_at_once_if_the_loop_cannot_watch_the_pipe(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def as_on_windows(descriptor: int) -> None:
-        raise NotImplementedError
-
-    monkeypatch.setattr(lines, "readable", as_on_windows)
+@pytest.mark.parametrize("is_blocking", [True, False])
+@pytest.mark.parametrize("end", [b"\n", b"\r"])
+async def test_a_line_that_is_shorter_than_a_mark_arrives_at_once(end: bytes, is_blocking: bool) -> None:
     read_end, writer = os.pipe()
+    os.set_blocking(read_end, is_blocking)
     with os.fdopen(read_end, "rb") as pipe:
         batches = lines.lines(pipe)
-        os.write(writer, b"a\r")
-        assert [line.text() for line in await asyncio.wait_for(anext(batches), 60)] == ["a"]
+        for text in ("a", "b"):
+            asyncio.get_running_loop().call_later(0.01, os.write, writer, text.encode() + end)
+            assert [line.text() for line in await asyncio.wait_for(anext(batches), 60)] == [text]
         os.close(writer)
         assert [batch async for batch in batches] == []
 
@@ -84,8 +83,35 @@ def test_input_that_may_be_utf_16_without_a_mark_is_refused(service: Service, sn
     shell = sns("shell", "ada", input="TIMELINE\nhello\n".encode("utf-16-le"))
     assert (shell.exit_code, "--encoding utf-16-le" in shell.stderr) == (1, True)
     assert service.cluster.posted == []
-    sns("post", "ada", "-", input=b"a later zero\nis te\0xt\n")
-    assert service.cluster.posted == ["a later zero", "is te\0xt"]
+
+
+@pytest.mark.parametrize("named", [None, "utf-8", "cp1252", "utf-16", "utf-16-le"])
+@pytest.mark.parametrize("encoding", ["utf-32-le", "utf-32-be"])
+def test_utf_32_with_a_mark_is_refused_unless_it_is_named(service: Service, sns: Sns, encoding: str, named) -> None:
+    service.write(Login("ada"))
+    raw = "\ufeff東京\ncafé\n".encode(encoding)
+    result = sns("post", "ada", "-", *(("--encoding", named) if named else ()), input=raw)
+    assert (result.exit_code, "--encoding" in result.stderr, service.cluster.posted) == (1, True, [])
+    sns("post", "ada", "-", "--encoding", "utf-32", input=raw)
+    assert service.cluster.posted == ["東京", "café"]
+
+
+def test_the_lines_before_undecodable_input_are_posted_and_counted(service: Service, sns: Sns) -> None:
+    service.write(Login("ada"))
+    for wrong in ("café\n".encode("cp1252"), "привет\n".encode("utf-16-le")):
+        result = sns("post", "ada", "-", input=b"x" * (lines._READ_BYTES - 1) + b"\n" + wrong)
+        assert "--encoding" in result.stderr
+        assert result.stderr.endswith("posted: 1, up to line 1; continue with line 2\n")
+    assert len(service.cluster.posted) == 2
+
+
+@pytest.mark.parametrize(
+    ("encoding", "text"),
+    [("latin-1", "\x80é"), ("cp437", "░é"), ("shift_jis", "〜"), ("utf-8-sig", "é"), ("utf-16", "é")],
+)
+async def test_encodings_have_the_names_that_python_gives_them(encoding: str, text: str) -> None:
+    batches = lines.lines(io.BytesIO(text.encode(encoding)), encoding)
+    assert [line.text() async for batch in batches for line in batch] == [text]
 
 
 @pytest.mark.parametrize(
@@ -146,7 +172,9 @@ def test_settings_certificates_and_tokens_are_read(form: Form, config: Path, ca:
         ("\n# für".encode("cp1252"), "line 2 is not UTF-8 text"),
         ("routers = [“10.0.0.1:3010”]".encode(), "is not TOML"),
         (b"routers = 3010", "must hold a line like"),
-        (b'routers = ["10.0.0.1:3010"]\nca = true', "ca must be a path"),
+        (b'routers = ["10.0.0.1:3010"]\nca = true', r"got `bool` - at `\$.ca`"),
+        (b"routers = []", "must hold a line like"),
+        *((saved('routers = ["10.0.0.1:3010"]', form), "line 1 is not UTF-8 text; save") for form in NEED_A_NAME),
     ],
 )
 def test_unusable_settings_are_named_with_the_cause(config: Path, content: bytes, cause: str) -> None:
