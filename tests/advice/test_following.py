@@ -76,6 +76,7 @@ def test_a_slave_without_systemd_also_leaves_its_reason(operator: Operator) -> N
         with switched_off(cluster, "h2"):
             stack.enter_context(faults.port_taken(cluster.hosts["h2"].slave))
         until(lambda: why.explain(cluster.folder / "h2"), lambda lines: ("code", Code.PORT_TAKEN) in lines)
+    cluster.kill("h2")  # it leaves its reason before it exits, and `revive` skips a slave that still runs
     cluster.revive("h2")
     operator.finds_recovery("h2")
 
