@@ -15,7 +15,7 @@ from chaos.runner.preflight import check_healthy
 from chaos.waiting import NotYet, complete, retry
 from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster
-from tinysns.operators.status import MasterState
+from tinysns.operators.states import MasterState
 
 _HEALTHY_SECONDS = 120.0
 _REACHED_SECONDS = 30.0  # for a cluster that must already run

@@ -21,7 +21,7 @@ from tinysns.domain.advice import Place
 from tinysns.domain.events import Elected, Ended
 from tinysns.domain.problems import Code, Problem
 from tinysns.local.local_settings import LocalHost, settings_files, to_toml
-from tinysns.operators.status import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
+from tinysns.operators.states import KnownMaster, ListedMaster, MasterState, RouterState, SlaveState
 from tinysns.runtime.errors import CannotStart
 from tinysns.runtime.failed_starts import Reason
 from tinysns.runtime.recent_log import Entry
@@ -68,16 +68,6 @@ def test_the_leader_is_shown_with_time_and_reason() -> None:
     assert found["because"] == ELECTED.reason
 
 
-def test_lines_that_an_earlier_release_logged_are_shown() -> None:
-    story = "leader h1 of term 6 is lost (its link ended); after 5.0 ms: leader h3 in term 7"
-    ended = "the master (pid 40) has ended: killed by SIGKILL; starting the next one"
-    elected = Entry(NOW - 60, "master", 41, "INFO", story, "h3", 7)
-    found = said(known(log=(Entry(NOW - 90, "slave", 20, "WARNING", ended), elected)))
-    assert found["leads"].endswith(" (1m00s), term 7")
-    assert found["because"] == story
-    assert found["matters"].endswith(f"slave: {ended}")
-
-
 def test_the_last_events_of_this_host_are_shown() -> None:
     found = said(known())
     assert "pid 41" in found["master"]
@@ -96,12 +86,10 @@ def test_why_answers_while_all_processes_are_dead() -> None:
     assert "applied unknown; other masters unknown" in found["log"]
 
 
-@pytest.mark.parametrize("is_older_slave_that_tries_again", [False, True])
-def test_the_cause_of_a_failed_start_is_shown_once(is_older_slave_that_tries_again: bool) -> None:
+def test_the_cause_of_a_failed_start_is_shown_once() -> None:
     problem = Problem(Code.PERMISSION_DENIED, "cannot access /data/log", {"user": "tinysns", "folder": "/data/log"})
     ended = str(Ended(kind="master", pid=41, status=2, next_start_seconds=30.0, why=str(CannotStart(problem))))
-    cause = Problem(Code.STARTING, "starting") if is_older_slave_that_tries_again else problem
-    slave = replace(known().slave, state="backing-off", master_cause=cause)
+    slave = replace(known().slave, state="backing-off", master_cause=problem)
     log = (Entry(NOW - 18, "slave", 20, "WARNING", ended),)
     found = list(lines(known(slave=slave, master=SILENT_MASTER, log=log)))
     assert [name for name, sentence in found if problem.sentence in sentence] == ["cause"]
@@ -225,7 +213,7 @@ def test_the_reason_of_an_election_is_only_what_the_log_shows(log: tuple[Entry, 
         ({"learners": (2,)}, "repair the network"),
         ({"cluster_id": "another"}, "repair the network"),
         ({"next_node": 2}, "repair the network"),  # it was never added
-        ({"next_node": 0}, "repair the network"),  # release 0.2.0
+        ({"next_node": 0}, "repair the network"),
     ],
 )
 def test_a_host_counts_as_removed_only_if_the_log_of_its_cluster_shows_it(change: dict[str, Any], step: str) -> None:

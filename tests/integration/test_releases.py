@@ -14,7 +14,6 @@ from tests.integration.checks import digests_agree, reported_deletions
 from tests.integration.older_master import OLDER, OLDER_MASTER
 from tests.storage import releases
 from tinysns.client import Client, Definite, TimelinePost
-from tinysns.client._links import retry
 from tinysns.domain import levels
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
 from tinysns.operators import members
@@ -205,7 +204,7 @@ async def test_old_data_refuses_deletions_and_keys_until_all_members_let_its_lev
     (service.folder / standby / OLDER).unlink()
     service.stop_slave(standby)
     with monkeypatch.context() as hasty:
-        hasty.setattr(retry, "_WAITING_SHARE", 0.0)
+        hasty.setattr(members, "_WAITING_SHARE", 0.0)
         with pytest.raises(Definite, match=f"{standby} does not answer"):
             await raise_level()
 
