@@ -1,19 +1,23 @@
 """Commands on the wire: what goes out comes in, and the door refuses what must not enter the log."""
 
 import string
+from contextlib import closing, suppress
 from dataclasses import asdict
+from pathlib import Path
 from typing import get_args, get_type_hints
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.storage.logs import digest, entry
 from tinysns.client.results import decode_batch
 from tinysns.codec import command_from_wire, command_to_wire, serialised_with_posts
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS, Refused
 from tinysns.domain.posts import StoredPost
-from tinysns.domain.writes import KINDS, Command, Deletion, Follow, Login, Post, Register, Unfollow, Write
+from tinysns.domain.writes import KINDS, Command, Deletion, Follow, Login, Post, Register, Unfollow, Write, check_write
 from tinysns.rpc.server import MAX_RECEIVED_BYTES
+from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import sns_pb2
 
 NAMES = st.text(f"{string.ascii_letters}{string.digits}_.-", min_size=1, max_size=64)
@@ -62,6 +66,17 @@ def test_each_field_of_a_stored_post_reaches_the_library() -> None:
     message = sns_pb2.Posts.FromString(serialised_with_posts(sns_pb2.Posts(), [post]))
     assert [asdict(one) for one in decode_batch(message, 0)] == [post._asdict()]
     assert {*sns_pb2.TimelinePost.DESCRIPTOR.fields_by_name} == {*post._fields}
+
+
+@pytest.mark.parametrize("number", [(1 << 63) - 1, 1 << 63, (1 << 64) - 1])
+@pytest.mark.parametrize("kind", KINDS)
+def test_no_number_in_a_valid_write_stops_the_masters(kind: type[Write], number: int, tmp_path: Path) -> None:
+    values = {str: "ann", bytes: b"", int: number, tuple[str, ...]: ("text",)}
+    write = kind(*(values[hint] for hint in get_type_hints(kind).values()))
+    with suppress(Refused), closing(StateMachine.create(tmp_path / "state", "test")) as state:
+        check_write(write)
+        state.apply([entry(1, Command(1, 1, Login("ann")), Command(1, 2, write))], 1)
+        assert digest(state)[0] == 1
 
 
 def test_servers_accept_the_largest_batch() -> None:

@@ -75,14 +75,15 @@ def test_messages_and_comments_name_pages_and_sections_that_exist() -> None:
     assert [name for name, page in named if name and f"# {name}\n" not in (ROOT / page).read_text()] == []
 
 
-@pytest.mark.git
 def test_the_client_has_no_public_method_that_the_manual_lacks() -> None:
     """The next release must keep whatever the manual shows, and users take any public method for a promise."""
-    shown = set(re.findall(r"[.`](\w+)[(`]", (ROOT / "docs/using.md").read_text())) | {"aclose"}  # for `aclosing`
+    shown = set(re.findall(r"[.`](\w+)[(`]", (ROOT / "docs/using.md").read_text()))
+    shown |= {"aclose", "session"}  # for `aclosing`; the manual of 0.9.0 shows the other
     classes = [getattr(client, name) for name in client.__all__ if re.search("(Client|User|Session|Timeline)$", name)]
     assert {name for one in classes for name in dir(one) if not name.startswith("_")} <= shown
 
 
+@pytest.mark.git
 def test_the_reference_has_every_variable_that_a_user_can_set() -> None:
     """Such a variable is read with a fallback, but nothing sets it. Or a text tells the user to pass it with `-e`."""
     text = sources("playbooks/*.yml", "roles/*.yml", "roles/*.j2", "chaos/hosts/inventory.py")

@@ -7,14 +7,14 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from tinysns.domain import levels
-from tinysns.domain.writes import Answer, Command, Follow, Login, Outcome, Post, Unfollow, Write
+from tinysns.domain.writes import Answer, Command, Deletion, Follow, Login, Outcome, Post, Unfollow, Write
 from tinysns.storage.entries import Item, encode_command, encode_item
 from tinysns.storage.layout import database_in_force
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.schema import write_empty, write_level
 from tinysns.storage.snapshots import Staged
 from tinysns.storage.state import StateMachine
-from tinysns.wire.v1 import log_pb2
+from tinysns.wire.v1 import log_pb2, retention_pb2
 
 CLUSTER = "4e9d"
 
@@ -28,7 +28,11 @@ def entry(index: int, *commands: Command, time_unix_ns: int = 7) -> Entry:
 
 
 def item_entry(index: int, item: Item) -> Entry:
-    return index, log_pb2.Entry(items=[log_pb2.Item(command=encode_item(item))]).SerializeToString()
+    if isinstance(item, Deletion):  # as releases up to 0.9.0 have written it
+        encoded = retention_pb2.Deletion(author=item.author, position=item.position).SerializeToString()
+    else:
+        encoded = encode_item(item)
+    return index, log_pb2.Entry(items=[log_pb2.Item(command=encoded)]).SerializeToString()
 
 
 def post(session: int, number: int, author: str, *texts: str) -> Command:

@@ -1,4 +1,4 @@
-"""The one definition of a stored post. Its SQL columns, its digest and its encoder derive from these fields."""
+"""The one definition of a stored post. Its SQL columns, their comparison and its encoder derive from these fields."""
 
 from typing import Any, NamedTuple
 

@@ -35,7 +35,7 @@ from tinysns.replication.retention_limit import RetentionLimit
 from tinysns.replication.survey import Survey
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import Tasks
-from tinysns.storage.entries import Item, encode_command, encode_item
+from tinysns.storage.entries import LevelRise, encode_command, encode_item
 from tinysns.storage.state import StateMachine
 
 log = logging.getLogger(__name__)
@@ -231,7 +231,7 @@ class Replica:
         """How long this member has been the leader; infinite if it is not."""
         return self._loop.time() - self._leads_since if self.view.leads else math.inf
 
-    def propose(self, item: Item) -> None:
+    def propose(self, item: LevelRise) -> None:
         """Put an item into the log, without waiting for it. Raise NotServing or Overloaded."""
         if refusal := self.problem:
             raise NotServing(refusal)

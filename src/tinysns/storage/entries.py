@@ -37,7 +37,7 @@ Item = Expiry | Deletion | LevelRise
 Only releases up to 0.9.0 have written a Deletion in this form.
 """
 
-_MESSAGES = {Expiry: retention_pb2.Expiry, Deletion: retention_pb2.Deletion, LevelRise: retention_pb2.LevelRise}
+_MESSAGES = {Expiry: retention_pb2.Expiry, LevelRise: retention_pb2.LevelRise}
 
 
 class Decoded(NamedTuple):
@@ -53,7 +53,7 @@ def encode_command(command: Command) -> bytes:
     return command_to_wire(command).SerializeToString()
 
 
-def encode_item(item: Item) -> bytes:
+def encode_item(item: Expiry | LevelRise) -> bytes:
     encoded: bytes = _MESSAGES[type(item)](**asdict(item)).SerializeToString()
     return encoded
 

@@ -12,7 +12,7 @@ from tinysns.domain.paging import MAX_PAGE_USERS
 from tinysns.domain.posts import StoredPost
 from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES
 from tinysns.storage import pages
-from tinysns.storage.schema import FOREVER, POST_VALUES
+from tinysns.storage.schema import FOREVER
 from tinysns.storage.views import ReadView, Source, Views
 
 
@@ -224,13 +224,16 @@ def _names(database: Connection, column: str, source: str, *parameters: str) -> 
 
 
 def _digest(view: ReadView) -> str:
-    """Hash all rows except expired sessions and dropped posts, which members delete at different times."""
+    """Hash all rows except expired sessions and dropped posts, which members delete at different times.
+
+    Never add a table or a column, because releases must agree. The masters' own comparison covers all (parts.py).
+    """
     first_alive = view.applied_index - SESSION_LIFETIME_ENTRIES
     tables: list[Iterable[tuple[str | int | bytes, ...]]] = [
         view.database.execute("SELECT name, since FROM users ORDER BY name"),
         view.database.execute("SELECT user, target, since, until FROM follows ORDER BY user, target, since"),
         view.database.execute(
-            f"SELECT author, position, {', '.join(POST_VALUES)} FROM posts WHERE position > ? ORDER BY 1, 2",
+            "SELECT author, position, time_unix_ns, text FROM posts WHERE position > ? ORDER BY author, position",
             (view.gone_position(),),
         ),
         view.database.execute(

@@ -17,6 +17,8 @@ from tinysns.domain.positions import MAX_EXACT_INDEX, entry_of
 from tinysns.storage.integrity import expected_tables, validity
 from tinysns.storage.recovery import has_log
 from tinysns.storage.schema import (
+    ADDED_COLUMNS,
+    FIRST_VERSIONS,
     FOREVER,
     UNKNOWN_LIMIT,
     Columns,
@@ -30,7 +32,6 @@ from tinysns.storage.schema import (
 _Row = tuple[object, ...]
 _READ_ERRORS = (sqlite3.Error, UnicodeDecodeError)
 _BY_USER = {"posts": "author", "follows": "user"}
-_FIRST_VERSIONS = {"accounts": 3, "deletions": 4}  # of the schema, from which a database always has the table
 _WITH_POSITIONS = ("users", "follows", "posts")
 _LAST_POSITION = f"""
 SELECT max(coalesce((SELECT max(since) FROM users), 0), coalesce((SELECT max(position) FROM posts), 0),
@@ -119,7 +120,7 @@ class _Reader:
         """Note a table that is missing or has a corrupt page, because a scan can skip rows there without an error."""
         try:
             ((version,),) = self._database.execute("PRAGMA user_version")
-            is_expected = version >= _FIRST_VERSIONS.get(table, 0) or columns_of(self._database, table)
+            is_expected = version >= FIRST_VERSIONS.get(table, 0) or columns_of(self._database, table)
             if not is_expected or self._database.execute(f"PRAGMA integrity_check({table})").fetchone() == ("ok",):
                 return
         except _READ_ERRORS:
@@ -179,7 +180,7 @@ def _copy_rows(
 ) -> None:
     if not (columns := reader.columns(table, expected)):
         return
-    if columns.keys() < expected.keys() - {"owner"}:  # the first schema had no owners of sessions
+    if expected.keys() - columns.keys() - {added.split()[0] for added in ADDED_COLUMNS.get(table, ())}:
         reader.incomplete_tables.add(table)
         return
     insert = f"INSERT OR IGNORE INTO {table}({', '.join(columns)}) VALUES ({', '.join('?' * len(columns))})"

@@ -45,6 +45,10 @@ _RETENTION = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("gone_posit
 # Earlier releases ignore these columns, the limit and the level. So they need no new schema version.
 _NOTES = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("swept_position", "user_count"))
 _OWNER = "owner BLOB NOT NULL DEFAULT x''"
+ADDED_COLUMNS = {"sessions": (_OWNER,), "posts": tuple(map(_post_column, StoredPost._field_defaults))}
+"""The definitions of the columns that older data lacks, by table. `complete_schema` has those of meta."""
+FIRST_VERSIONS = {"accounts": 3, "deletions": 4}
+"""The tables that older data lacks, each with the version or level from which a database always has it."""
 _ACCOUNTS = """
 CREATE TABLE IF NOT EXISTS accounts(
   name TEXT PRIMARY KEY,
@@ -240,8 +244,8 @@ def complete_schema(database: sqlite3.Connection) -> None:
     level = levels.REMOVALS if "limit_posts" in columns_of(database, "meta") else levels.OLDEST
     by_release = (f"level INTEGER NOT NULL DEFAULT {level}", f"limit_posts INTEGER NOT NULL DEFAULT {UNKNOWN_LIMIT}")
     of_meta = (("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION, *by_release, *_NOTES))
-    of_posts = (("posts", _post_column(name)) for name in StoredPost._field_defaults)
-    for table, column in (*of_meta, *of_posts, ("sessions", _OWNER)):
+    of_others = ((table, column) for table, columns in ADDED_COLUMNS.items() for column in columns)
+    for table, column in (*of_meta, *of_others):
         if column.split()[0] not in columns_of(database, table):
             database.execute(f"ALTER TABLE {table} ADD COLUMN {column}")
     database.execute(_ACCOUNTS)
