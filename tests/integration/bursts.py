@@ -90,11 +90,11 @@ class Burst:
                 def start(caller: str, user: User) -> list[asyncio.Task[None]]:
                     return [tasks.create_task(call.make(user)) for call in self._calls_of(caller)]
 
-                steady = start("steady", self._author)
+                steady = start("steady", _with_window(self._author, 8))
                 for call in self._calls_of("rival"):
                     tasks.create_task(self._race(call, rival.user(name), steady))
-                start("hasty", hasty.user(name))
-                tasks.create_task(self._close_early(closing, start("closing", closing.user(name))))
+                start("hasty", _with_window(hasty.user(name), 2))
+                tasks.create_task(self._close_early(closing, start("closing", _with_window(closing.user(name), 2))))
                 for index, task in enumerate(steady):
                     tasks.create_task(self._check_earlier_calls(index, task))
                 await asyncio.wait(steady, return_when=asyncio.FIRST_COMPLETED)
@@ -192,6 +192,12 @@ class Burst:
         for position, text in sorted((call.result, call.argument) for call in answered if call.is_post):
             model.post(position, name, [text])
         assert stored == [post for post in model.by(name) if post.position >= self._targets[0]]
+
+
+def _with_window(user: User, writes: int) -> User:
+    """Limit the writes in flight. Otherwise, one message carries all calls, and one answers them before any fault."""
+    user._writes._window = writes
+    return user
 
 
 def _has_effect(call: Call, stored: list[Post]) -> bool:
