@@ -22,7 +22,6 @@
       register: release_space
       changed_when: false
 
-    # On the disk of a master, the reserve must stay free, also while Ansible keeps the archive there.
     - name: Require room for the release
       ansible.builtin.assert:
         that: release_free_mb | int >= release_needed_mb | int
@@ -31,11 +30,15 @@
           room, and run the same playbook again.
         quiet: true
       vars:
-        release_measured: "{{ release_space.stdout | regex_findall('room ([0-9]+ [0-9]+)') | last | split }}"
-        release_free_mb: "{{ release_measured[0] }}"
-        release_kept_mb: "{{ release_measured[1] }}"
-        release_size_mb: "{{ 80 if cluster_seen.service_python.path else 240 }}"
-        release_needed_mb: "{{ release_size_mb | int * (2 if release_kept_mb | int else 1) + release_kept_mb | int }}"
+        release_room: "{{ release_space.stdout | regex_findall('room ([0-9]+ [0-9]+)') | last | split }}"
+        release_free_mb: "{{ release_room[0] }}"
+        release_reserve_mb: "{{ release_room[1] }}"  # 0 unless a master has its data on this disk
+        release_code_mb: 80
+        release_python_mb: "{{ 0 if cluster_seen.service_python.path else 160 }}"
+        release_size_mb: "{{ release_code_mb + release_python_mb | int }}"
+        # On a master's disk, the reserve must stay free beside the uploaded archive.
+        release_archive_mb: "{{ release_size_mb if release_reserve_mb | int else 0 }}"
+        release_needed_mb: "{{ [release_size_mb, release_archive_mb, release_reserve_mb] | map('int') | sum }}"
 
     - name: Unpack the release
       ansible.builtin.unarchive:
