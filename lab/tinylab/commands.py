@@ -163,11 +163,7 @@ def _ensure_bases(lab: Lab, hosts: tuple[Host, ...], suites: Sequence[str]) -> N
     If a host has an outdated one, remove all hosts, but only after the builds have succeeded.
     """
     links = {host: disks.base(lab, host) for host in lab.hosts}
-    in_use = {
-        link.resolve() if link.is_symlink() else lab.base  # hosts of 0.1.0 have no link
-        for host, link in links.items()
-        if link.is_symlink() or disks.changes(lab, host).exists()
-    }
+    in_use = {link.resolve() for link in links.values() if link.is_symlink()}
     outdated = [base for base in in_use if not image.is_built(base)]
     for base in outdated:
         _check_replaceable(lab, base)

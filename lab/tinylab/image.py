@@ -42,7 +42,6 @@ PACKAGES = (
 )
 KEPT_OPTIONS = ("Acquire::http", "Acquire::https", "Acquire::Check-", "Acquire::Retries", "Acquire::ForceIPv")
 SHOWN_LINES_ON_FAILURE = 40
-RECIPE_OF_0_6_0 = "sha256:d3cdc6a1746032d68cf62b5cbde2d33774bb0541723c6136c3c95ce3c0639739"
 NEW, OLD = ".lab-new", ".lab-old"  # the endings of a folder while the lab builds it, and while the lab deletes it
 SUITE_ALIAS = re.compile(r"(old)*stable|testing|unstable|sid")
 
@@ -168,18 +167,7 @@ def _mark(folder: Path) -> Path:
 
 def _built_suite(base: Path) -> str:
     """Return the suite of the root file system in that folder; "" if it is missing or outdated."""
-    return _debian_suite(base) if is_marked(base) and _recipe_of(base) == recipe() else ""
-
-
-def _recipe_of(base: Path) -> str:
-    """Return the recipe with which that root file system was built.
-
-    The marks of releases up to 0.6.0 are bare hashes that include the machine's os-release, so they cannot be compared.
-    But 0.3.0 to 0.6.0 have one recipe, and all earlier recipes set MaxStartups.
-    """
-    mark, sshd = _mark(base).read_text(), base / "etc/ssh/sshd_config.d/lab.conf"
-    is_of_0_6_0 = re.fullmatch(r"[0-9a-f]{64}", mark) and sshd.is_file() and "MaxStartups" not in sshd.read_text()
-    return RECIPE_OF_0_6_0 if is_of_0_6_0 else mark
+    return _debian_suite(base) if is_marked(base) and _mark(base).read_text() == recipe() else ""
 
 
 def _debian_suite(root: Path) -> str:

@@ -146,7 +146,6 @@ class TestUpAndDown:
         assert on_host("h1", "ls -A /srv/data") == "lost+found"
 
     def test_down_removes_a_host_whose_supervisor_is_its_nspawn(self, two_hosts: None, tmp_path: Path) -> None:
-        """Release 0.5.0 starts its hosts like this."""
         lab("power-cut", "h1")
         (tmp_path / "supervise.sh").write_text('shift 2; exec "$@"')
         with mock.patch.object(machine, "SUPERVISE", tmp_path / "supervise.sh"):

@@ -11,22 +11,22 @@ from tinylab.settings import Lab, from_environment
 from tests.namespaces import unshare
 
 pytestmark = pytest.mark.root
-BARE_HASH = "2f" * 32  # the mark of a release up to 0.6.0, on a machine with any os-release
-SSHD = "PasswordAuthentication no\nUseDNS no\nPrintMotd no\n"
+OTHER_RECIPE = f"sha256:{'2f' * 32}"
+RELEASED_RECIPE = "sha256:d3cdc6a1746032d68cf62b5cbde2d33774bb0541723c6136c3c95ce3c0639739"
 
 
-def write_root(folder: Path, suite: str, sshd: str = SSHD) -> None:
-    (folder / "etc/ssh/sshd_config.d").mkdir(parents=True, exist_ok=True)
-    (folder / "etc/ssh/sshd_config.d/lab.conf").write_text(sshd)
+def write_root(folder: Path, suite: str) -> None:
+    (folder / "etc").mkdir(parents=True, exist_ok=True)
     (folder / "etc/os-release").write_text(f"ID=debian\nVERSION_CODENAME={suite}\n")
 
 
 @pytest.fixture
 def old_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
-    """A lab of release 0.1.0: its root file system has another recipe, and its host has no link to it."""
+    """A lab with one host, whose root file system has another recipe."""
     (tmp_path / "hosts/h1/upper").mkdir(parents=True)
-    write_root(tmp_path / "base", "bookworm", f"{SSHD}MaxStartups 100:30:200\n")
-    (tmp_path / "base/.lab-recipe").write_text(BARE_HASH)
+    (tmp_path / "hosts/h1/base").symlink_to(tmp_path / "base")
+    write_root(tmp_path / "base", "bookworm")
+    (tmp_path / "base/.lab-recipe").write_text(OTHER_RECIPE)
 
     def mmdebstrap(suite: str, _: list[str], folder: Path) -> None:
         write_root(folder, suite)
@@ -38,12 +38,9 @@ def old_lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab:
     return from_environment({"LAB_PREFIX": "labt-old", "LAB_STATE": str(tmp_path), "LAB_APT": sources})
 
 
-@pytest.mark.parametrize(
-    ("mark", "is_kept"), [(BARE_HASH, True), (image.recipe(), True), (f"sha256:{BARE_HASH}", False)]
-)
+@pytest.mark.parametrize(("mark", "is_kept"), [(RELEASED_RECIPE, True), (image.recipe(), True), (OTHER_RECIPE, False)])
 def test_hosts_stay_unless_the_recipe_differs(old_lab: Lab, mark: str, is_kept: bool) -> None:
-    """If BARE_HASH fails, a change of PACKAGES or rootfs.sh deletes every user's lab. Say so in the changelog."""
-    write_root(old_lab.base, "bookworm")
+    """If RELEASED_RECIPE fails, a change of PACKAGES or rootfs.sh deletes every user's lab. Say so in the changelog."""
     (old_lab.base / ".lab-recipe").write_text(mark)
     commands._ensure_bases(old_lab, old_lab.hosts[:1], ())
     assert (old_lab.state / "hosts/h1/upper").exists() == is_kept
