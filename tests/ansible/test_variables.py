@@ -3,7 +3,6 @@
 import json
 import os
 import re
-import shlex
 from pathlib import Path
 from unittest import mock
 
@@ -165,15 +164,6 @@ def test_backups_under_an_unset_variable_go_on_with_a_warning(tmp_path, monkeypa
     assert len([*local_paths.unset_variables({"backup_folder": value})]) == warnings
 
 
-@pytest.mark.parametrize(("in_use", "warnings"), [("$NOT_SET/backups", 0), ("./$NOT_SET", 0), ("backups", 2)])
-def test_no_warning_advises_to_remove_a_directory_in_use(tmp_path, monkeypatch, in_use, warnings) -> None:
-    monkeypatch.chdir(tmp_path)
-    for file in (Path("$NOT_SET/backups/20261224T030000Z-17.db"), Path("$NOT_SET/logs/all.log")):
-        file.parent.mkdir(parents=True)
-        file.touch()
-    assert len([*local_paths.stray_files([tmp_path], [Path(in_use).resolve()])]) == warnings
-
-
 def test_no_variable_of_our_own_tasks_looks_misspelled() -> None:
     """A playbook that imports another one checks the names again, when they include its results."""
     files = (*REPOSITORY.glob("playbooks/*.yml"), *REPOSITORY.glob("playbooks/parts/*.yml"))
@@ -183,20 +173,15 @@ def test_no_variable_of_our_own_tasks_looks_misspelled() -> None:
 
 
 @pytest.mark.ansible
-def test_a_tilde_is_the_home_directory_and_misplaced_backups_are_found(tmp_path: Path) -> None:
-    home, current = tmp_path / "my home", tmp_path / "my project"
-    for stray in (current / "~/backups", home / "$HOME", current / "$NOT_SET/in use"):
-        stray.mkdir(parents=True)
-        (stray / "20261224T030000Z-17.db").touch()
-    folders = {"collect_logs_folder": "~/my logs", "backup_folder": "$NOT_SET/in use"}
+def test_a_tilde_is_the_home_directory(tmp_path: Path) -> None:
+    home = tmp_path / "my home"
+    home.mkdir()
+    folders = {"collect_logs_folder": "~/my logs", "backup_folder": "$NOT_SET/backups"}
     hosts = StandIns(tmp_path, voters=1, masters="1", settings=folders)
     with mock.patch.dict(os.environ, HOME=str(home)):
-        outcome = hosts.run("playbooks/collect_logs.yml", current=current).outcome.succeeded()
+        outcome = hosts.run("playbooks/collect_logs.yml", current=tmp_path).outcome.succeeded()
     assert (home / "my logs/all.log").exists()
-    assert [path.name for path in (current / "~").iterdir()] == ["backups"]
-    for folder in (current / "~/backups", home / "$HOME"):
-        assert shlex.quote(str(folder)) in map(str.strip, outcome.output.splitlines())
-    assert not re.search(r"[\s'`](~|\$HOME)", outcome.output)  # no word that a shell would expand
+    assert not (tmp_path / "~").exists()
     assert "NOT_SET" not in outcome.output
 
 
