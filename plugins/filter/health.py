@@ -39,7 +39,7 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
     of_data = [one.get("data_cause") or {} for one in masters.values()]
     return {
         "answered": answered,
-        "healthy": answered and not down and status.get("voters_healthy", result["rc"] == 0),  # 0.2.0 lacks the key
+        "healthy": not down and status.get("voters_healthy", False),
         "leaderless": bool(masters) and not leader and all(one.get("role") != "leader" for one in masters.values()),
         "leader": leader,
         "commit_index": masters.get(leader, {}).get("commit_index", 0),

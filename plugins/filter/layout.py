@@ -7,7 +7,7 @@ from typing import Any
 DOCUMENTATION = """
 name: layout
 short_description: Give the members and the routers their addresses
-description: It writes C(votes) and C(public) only if they are set, because release 0.2.0 rejects these keys.
+description: Only a member behind a NAT gets the key C(public).
 positional: hostvars, router, ports
 options:
   _input:
@@ -38,7 +38,7 @@ def layout(members: Mapping[str, Any], hostvars: Any, router: str, ports: Mappin
     for name in sorted(members, key=lambda name: name == router):
         member = members[name]
         table = {"name": name, "node": int(member["node"])} | {key: f"{ips[name]}:{ports[key]}" for key in ports}
-        table |= ({} if member["votes"] else {"votes": False}) | ({"public": public[name]} if public[name] else {})
+        table |= {"votes": bool(member["votes"])} | ({"public": public[name]} if public[name] else {})
         tables.append(", ".join(f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in table.items()))
     routers = [name for name in ips if name == router or members[name]["votes"]]
     return {

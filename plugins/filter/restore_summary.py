@@ -8,9 +8,7 @@ from typing import Any
 DOCUMENTATION = """
 name: restore_summary
 short_description: Compare a backup with the data that a restore would replace
-description:
-  - The numbers of a cluster are those of its most advanced host that can count them.
-  - Hosts with release 0.8.0 or earlier do not count their posts.
+description: The numbers of a cluster are those of its most advanced host that can count them.
 positional: hosts
 options:
   _input: {description: The output of C(scripts/check_backup --json)., type: dict}
@@ -49,7 +47,7 @@ def _counts(*copies: Mapping[str, Any]) -> str:
     """Use the first copy that has each number. One that cannot be read is None or negative."""
     words = []
     for kind in ("users", "posts"):
-        known = [copy[kind] for copy in copies if copy.get(kind) is not None and copy[kind] >= 0]
+        known = [copy[kind] for copy in copies if copy[kind] is not None and copy[kind] >= 0]
         words.append(f"{known[0]:,} {kind}" if known else f"an unknown number of {kind}")
     return " and ".join(words)
 

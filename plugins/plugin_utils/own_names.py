@@ -31,7 +31,7 @@ _MEMBER = (
     r"(rolled_back|unreadable_state)(\.new)?",
 )
 _REPLACED = "replaced-([0-9a-f-]{36}|unknown)/"
-_RELEASE = ("zz-complete", "python" + _WHOLE, "site" + _WHOLE)  # playbooks before 0.5.0 trust one with zz-complete
+_RELEASE = ("zz-complete", "python" + _WHOLE, "site" + _WHOLE)  # zz-complete marks a whole release, so it goes first
 _RELEASE_ID = "[0-9a-f]{12,}/"
 _DRAFTS_OF_MARKERS = ("client.toml.new", "invitation.json.new", "inventories.new")  # a first deploy can leave them
 _ANSIBLES_DRAFT = r"\.ansible_tmp\w{8}"

@@ -1,6 +1,6 @@
 """Playbooks that copy the data spare the master's reserve, accept no corrupt copy, and remove interrupted ones.
 
-The host is this machine. Its `sns` checks no room, like that of an earlier release.
+The host is this machine. Its `sns` checks no room, so only the playbooks protect the reserve.
 """
 
 import json
@@ -28,7 +28,7 @@ from tinysns.storage.schema import StateError, write_empty
 pytestmark = pytest.mark.ansible
 
 CONTENTS = {"cluster_id": "c1", "applied_index": 1, "users": 0, "follows": 0, "posts": 0}
-HELD = {"state": "founded", "cluster_id": "c1", "users": 0, "applied_index": 1, "plan": None}
+HELD = {"state": "founded", "cluster_id": "c1", "users": 0, "posts": 0, "applied_index": 1, "plan": None}
 # Each file NAME.corrupt is the error of one backup. With PAUSE, a backup waits after its copy until that pipe closes.
 SNS = """#!/bin/sh
 for last; do :; done
@@ -56,7 +56,7 @@ class Host:
         (self.data / "state/current").write_text("0\n")
         write_empty(self.data / "state/0/sns.db", "c1")
         self.set_reserve(64)
-        answers = {"status": {"leader": "a", "masters": masters}, "contents": CONTENTS}
+        answers = {"status": {"leader": "a", "masters": masters, "voters_healthy": True}, "contents": CONTENTS}
         answers["held"] = HELD | {"data": str(self.data)}
         texts = {name: json.dumps(value) for name, value in answers.items()}
         (folder / "sns").write_text(SNS.format(folder=folder, **texts))

@@ -45,12 +45,7 @@ def test_a_master_that_has_moved_serves_although_its_old_address_does_not() -> N
     assert health({"rc": 3, "stdout": json.dumps({"masters": masters})}, "a")["down"] == []
 
 
-@pytest.mark.parametrize("rc", [0, 3])
-def test_the_exit_status_of_release_0_2_0_decides(rc: int) -> None:
-    assert health(answer(rc, {"a": 1}), "a")["healthy"] is (rc == 0)
-
-
-def test_only_voters_have_backup_routers_and_defaults_are_not_written() -> None:
+def test_only_voters_have_backup_routers() -> None:
     hosts = {name: {"service_ip": f"10.0.0.{n}"} for n, name in enumerate("abr", 1)}
     hosts["b"]["service_public_ip"] = "203.0.113.2"
     members = {name: {"node": n, "votes": name != "r"} for n, name in enumerate("abr", 1)}
@@ -59,10 +54,10 @@ def test_only_voters_have_backup_routers_and_defaults_are_not_written() -> None:
     assert found["routers"] == ["10.0.0.2", "10.0.0.1", "10.0.0.9"]
     assert found["public_routers"] == ["203.0.113.2", "10.0.0.1", "10.0.0.9"]
     assert tomllib.loads(f"members = [{', '.join(found['members'])}]")["members"] == [
-        {"name": "a", "node": 1, "address": "10.0.0.1:3011"},
+        {"name": "a", "node": 1, "address": "10.0.0.1:3011", "votes": True},
         {"name": "r", "node": 3, "address": "10.0.0.3:3011", "votes": False},
-        {"name": "gone", "node": 4, "address": "10.0.0.9:3011"},
-        {"name": "b", "node": 2, "address": "10.0.0.2:3011", "public": "203.0.113.2"},
+        {"name": "gone", "node": 4, "address": "10.0.0.9:3011", "votes": True},
+        {"name": "b", "node": 2, "address": "10.0.0.2:3011", "votes": True, "public": "203.0.113.2"},
     ]
 
 
@@ -72,7 +67,7 @@ def test_the_host_of_the_router_is_last_in_the_succession_and_keeps_its_node_id(
     nodes = {"a": 1, "c": 7, "b": 3}
     found = layout({name: {"node": node, "votes": True} for name, node in nodes.items()}, hosts, router, {})
     members = tomllib.loads(f"members = [{', '.join(found['members'])}]")["members"]
-    assert members == [{"name": name, "node": nodes[name]} for name in order]
+    assert members == [{"name": name, "node": nodes[name], "votes": True} for name in order]
 
 
 OLD, INVITED, NEW = ("founded", "old", 50), ("invited", "new", 0), ("founded", "new", 100)
@@ -109,7 +104,7 @@ def test_a_backup_is_compared_with_the_newest_readable_data_of_each_cluster() ->
     hosts = {
         "behind": {"cluster_id": "c1", "applied_index": 7, "users": 2, "posts": 7976},
         "corrupt": {"cluster_id": "c1", "applied_index": 9, "users": 3, "posts": -1},
-        "of_0.8.0": {"cluster_id": "c2", "applied_index": 1, "users": 5},
+        "other": {"cluster_id": "c2", "applied_index": 1, "users": 5, "posts": -1},
         "new": {"cluster_id": "", "applied_index": 0, "users": 0, "posts": 0},
     }
     backup = {"cluster_id": "c1", "users": 11, "posts": None, "has_checksum": True}
@@ -118,6 +113,6 @@ def test_a_backup_is_compared_with_the_newest_readable_data_of_each_cluster() ->
         "origin    the same cluster, c1",
         "checksum  right",
         "replaces  3 users and 7,976 posts of cluster c1 on behind, corrupt",
-        "replaces  5 users and an unknown number of posts of cluster c2 on of_0.8.0",
+        "replaces  5 users and an unknown number of posts of cluster c2 on other",
         "replaces  0 users and 0 posts of no cluster on new",
     ]

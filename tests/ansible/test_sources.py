@@ -3,7 +3,6 @@
 import json
 import runpy
 import sqlite3
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
@@ -42,12 +41,7 @@ def check(tmp_path: Path, database: Path, capsys: pytest.CaptureFixture[str]) ->
     return problem
 
 
-@pytest.mark.parametrize("has_integrity_module", [True, False])
-def test_a_corrupt_text_is_found_with_every_release_and_is_not_quoted(
-    check: Check, database: Path, monkeypatch: pytest.MonkeyPatch, has_integrity_module: bool
-) -> None:
-    if not has_integrity_module:
-        monkeypatch.setitem(sys.modules, "tinysns.storage.integrity", None)
+def test_a_corrupt_text_is_found_and_is_not_quoted(check: Check, database: Path) -> None:
     assert check("--serves", "--needs-room") == ""
     with closing(sqlite3.connect(database)) as other, other:
         other.execute("UPDATE posts SET text = 'secret' || CAST(x'ff' AS TEXT)")

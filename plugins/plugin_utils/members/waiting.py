@@ -64,15 +64,14 @@ def _goal(step: Step) -> str:
 
 
 def _progress(node: int, status_json: str, received_bytes: int) -> list[str]:
-    """Return what this node reports, and how far it is. `status_json` can be of any release, or empty."""
+    """Return what this node reports, and how far it is. `status_json` can be empty."""
     status = json.loads(status_json) if status_json.startswith("{") else {}
     masters: list[Mapping[str, Any]] = status.get("masters", [])
     master = next((one for one in masters if one["node"] == node), None)
     leader = next((one for one in masters if one["name"] == status["leader"] and one["node"]), None)
     if master is None or leader is None:  # the cause is then in the verdict on the whole cluster
         return list(status.get("problems", []))
-    cause = (master.get("cause") or {}).get("sentence") or master.get("problem")
-    details = [cause.rstrip(".")] if cause else []
+    details = [master["cause"]["sentence"].rstrip(".")] if master["cause"] else []
     if received_bytes:
         details.append(f"{received_bytes / (1 << 20):.1f} MiB of a snapshot received")
     return [*details, f"its log index is {master['applied_index']}, and the leader's is {leader['commit_index']}"]

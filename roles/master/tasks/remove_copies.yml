@@ -1,6 +1,6 @@
 # Removes the folders that interrupted backups and restores have left on a host (room.yml), if this user may.
-# A running playbook has locked its folder, and written ..who there. A folder without that file is very new, or of an
-# earlier release. It stays until it has not changed for an hour. Files with other names always stay.
+# A running playbook has locked its folder, and written ..who there. A folder without that file can be very new, so it
+# stays until it has not changed for an hour. Files with other names always stay.
 - name: Remove the copies of interrupted playbooks
   tinysns.cluster.run_script:
     script: |

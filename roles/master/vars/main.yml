@@ -13,6 +13,6 @@ master_fresh_id: "{{ lookup('ansible.builtin.password', '/dev/null') | to_uuid }
 master_room_parent: "{{ backup_room | default(master_usual_rooms[0]) }}"
 master_usual_rooms: [/var/tmp, /dev/shm]
 master_copy_host: "{{ inventory_hostname }}"
-# `sns backup` of every release says so (storage/damage.py), and has only one exit status for all its errors.
+# `sns backup` says so (storage/damage.py), and has only one exit status for all its errors.
 master_copy_is_corrupt: >-
   {{ master_copied.stderr | default('') is search('is damaged or its disk cannot read it|differs from the data of') }}
