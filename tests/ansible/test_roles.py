@@ -7,7 +7,6 @@ import jinja2
 import pytest
 import yaml
 
-from plugins.plugin_utils.preflight.settings import limits
 from tests.ansible.playbook import REPOSITORY
 from tests.ansible.specs import ROLES, options
 
@@ -25,7 +24,8 @@ def test_a_role_declares_its_settings(role: Path) -> None:
         assert name.startswith(prefixes), f"{name} of {role.name} does not say whose it is"
         assert option["description"]
         assert option["example"] != option.get("default"), f"{name}: a test must set it to something else"
-        assert option["type"] not in ("int", "float") or limits(option), f"{name} needs limits, as (1 to 10)"
+        if option["type"] in ("int", "float"):
+            assert option["limits"][0] <= option["example"] <= option["limits"][1], name
         if "default" in option:
             assert option["default"] == defaults[name], f"{name}: argument_specs and defaults differ"
 
@@ -51,13 +51,10 @@ def test_a_slave_waits_longer_for_a_hanging_master_than_the_voters(
     assert written.get("silence_seconds") == silence_seconds
 
 
-@pytest.mark.parametrize(("settings", "limit"), [({}, None), ({"master_max_waiting_calls": "200"}, 200)])
-def test_a_master_gets_a_limit_on_waiting_calls_only_if_it_is_set(
-    settings: dict[str, object], limit: int | None
-) -> None:
-    """Masters of 0.8.0 and earlier reject that key."""
+@pytest.mark.parametrize(("settings", "limit"), [({}, 0), ({"master_max_waiting_calls": "200"}, 200)])
+def test_a_master_gets_the_limit_on_waiting_calls(settings: dict[str, object], limit: int) -> None:
     templates = jinja2.Environment(loader=jinja2.FileSystemLoader(REPOSITORY / "roles/master/templates"))
     templates.filters["bool"] = bool
     defaults = yaml.safe_load((REPOSITORY / "roles/master/defaults/main.yml").read_text())
     written = tomllib.loads(templates.get_template("master.toml.j2").render(defaults | settings))
-    assert written.get("max_waiting_calls") == limit
+    assert written["max_waiting_calls"] == limit

@@ -6,9 +6,10 @@ argument_specs:
         type: path
         default: ""
         description: Archive from `make release`, on the control machine; if empty, a checkout builds the release
-        example: /srv/tinysns-0.3.0-x86_64.zip
+        example: /srv/tinysns-0.10.0-x86_64.zip
       release_keep:
         type: int
         default: 3
-        description: Releases to keep per host, plus the rollback release (1 to 100)
+        description: Releases to keep per host, plus the rollback release
+        limits: [1, 100]
         example: 2
