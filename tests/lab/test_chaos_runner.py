@@ -131,7 +131,7 @@ def test_passwords_work_through_a_jump_host_and_reach_no_log(
 
 
 def test_the_host_itself_undoes_a_clock_fault(remotes: Remotes) -> None:
-    fault, victim = FAULTS["clock-drift", "available"], Victim("h1", ProcessIdentity())
+    fault, victim = FAULTS["clock-drift", "leader"], Victim("h1", ProcessIdentity())
     fault.inject(remotes, victim, 600)
     name = "sns-chaos-clock-drift-available"
     undo_twice = f"cp /run/sns-chaos/{name}.sh /run/again; systemctl start {name}.service; sh /run/again"
@@ -140,7 +140,7 @@ def test_the_host_itself_undoes_a_clock_fault(remotes: Remotes) -> None:
 
 
 def test_the_time_service_is_stopped_during_a_clock_fault(remotes: Remotes) -> None:
-    fault, victim = FAULTS["clock", "available"], Victim("h1", ProcessIdentity())
+    fault, victim = FAULTS["clock", "leader"], Victim("h1", ProcessIdentity())
     fault.inject(remotes, victim, 600)
     during = remotes["h1"].run("systemctl show -P ActiveState chrony")
     assert "s ahead" in fault.revert(remotes, victim)
@@ -148,7 +148,7 @@ def test_the_time_service_is_stopped_during_a_clock_fault(remotes: Remotes) -> N
 
 
 def test_a_clock_fault_that_another_program_corrects_does_not_count(remotes: Remotes) -> None:
-    fault, victim = FAULTS["clock", "available"], Victim("h1", ProcessIdentity())
+    fault, victim = FAULTS["clock", "leader"], Victim("h1", ProcessIdentity())
     fault.inject(remotes, victim, 600)
     remotes["h1"].as_root("dd if=/dev/zero of=/var/lib/lab-clock bs=8 count=1 conv=notrunc")
     with pytest.raises(CannotInject, match="another program corrected the clock"):

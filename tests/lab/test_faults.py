@@ -74,7 +74,7 @@ def inject(service: Service, remotes: Remotes, fault: BaseFault, victim: Victim)
 
 
 def inject_and_undo(service: Service, remotes: Remotes, kind: str) -> None:
-    fault = FAULTS.get((kind, "available")) or next(one for one in FAULTS.values() if one.kind == kind)
+    fault = FAULTS.get((kind, "leader")) or next(one for one in FAULTS.values() if one.kind == kind)
     assert fault.available(remotes) == ""
     victim = retry(lambda: fault.choose(view(service.healthy()), 0.5), 300, CannotInject)
     before = state_of(remotes, victim)
@@ -96,8 +96,8 @@ def test_every_kind_of_fault_is_injected_proved_and_undone(service: Service, rem
         for kind in KINDS:
             print(kind)  # pytest shows it after a failure
             if kind in lacking:
-                assert FAULTS[kind, "available"].available(remotes) == "on h1, the kernel has no netem"
-            elif kind == "narrow":
+                assert FAULTS[kind, "leader"].available(remotes) == "on h1, the kernel has no netem"
+            elif kind == "throttle":
                 with service.changed("h1", START_BURSTS, "systemctl stop bursts"):
                     inject_and_undo(service, remotes, kind)
             else:
@@ -108,7 +108,7 @@ def test_every_kind_of_fault_is_injected_proved_and_undone(service: Service, rem
 def test_a_power_cut_does_not_bring_back_the_files_of_an_undone_fault(
     service: Service, remotes: Remotes, kind: str
 ) -> None:
-    fault, power = FAULTS[kind, "available"], FAULTS["power", "available"]
+    fault, power = FAULTS[kind, "leader"], FAULTS["power", "leader"]
     service.as_root("h4", f"systemctl stop {SLAVE}")  # a master's fsync would also save the removal
     try:
         fault.inject(remotes, ON_H4, UNDO_SECONDS)
@@ -134,12 +134,12 @@ def through_service_network(remotes: Remotes, port: int = 22) -> Remotes:
 
 def reasons(remotes: Remotes, *kinds: str) -> str:
     """Return why these faults are unavailable. It must be the same for all."""
-    (reason,) = {FAULTS[kind, "available"].available(remotes) for kind in kinds}
+    (reason,) = {FAULTS[kind, "leader"].available(remotes) for kind in kinds}
     return reason
 
 
 def test_link_cuts_off_the_service_but_not_ssh_on_the_same_card(service: Service, remotes: Remotes) -> None:
-    fault = FAULTS["link", "available"]
+    fault = FAULTS["link", "leader"]
     with through_service_network(remotes) as one_card:
         try:
             assert "SSH stays up" in inject(service, one_card, fault, ON_H4).evidence
@@ -157,7 +157,7 @@ def test_a_run_needs_nothing_that_a_mac_lacks(disposable: Service, lab: Lab, tmp
 
 def test_faults_of_a_card_are_unavailable_if_ssh_uses_it(remotes: Remotes) -> None:
     with through_service_network(remotes) as one_card:
-        assert "SSH uses the same network card" in reasons(one_card, "delay", "narrow")
+        assert "SSH uses the same network card" in reasons(one_card, "delay", "throttle")
 
 
 @pytest.mark.parametrize(
@@ -171,13 +171,13 @@ def test_faults_of_a_card_are_unavailable_if_others_need_it(
     service: Service, remotes: Remotes, change: str, reason: str
 ) -> None:
     with service.changed("h4", change.format("add"), change.format("delete")), only_h4(remotes) as h4:
-        assert reason in reasons(h4, "delay", "narrow")
+        assert reason in reasons(h4, "delay", "throttle")
 
 
 def test_ssh_on_another_port_keeps_working_while_clients_are_cut_off(service: Service, remotes: Remotes) -> None:
     sshd = "systemd-run --quiet --collect --service-type=notify --unit=other-sshd /usr/sbin/sshd -D -p 2222"
     with service.changed("h4", sshd, "systemctl stop other-sshd"), through_service_network(remotes, 2222) as other_port:
-        fault = FAULTS["clients", "available"]
+        fault = FAULTS["clients", "leader"]
         try:
             inject(service, remotes, fault, ON_H4)
             assert "drop" in other_port["h4"].as_root("nft list ruleset", seconds=60)
@@ -187,9 +187,9 @@ def test_ssh_on_another_port_keeps_working_while_clients_are_cut_off(service: Se
 
 def test_a_foreign_queueing_discipline_stays(service: Service, remotes: Remotes) -> None:
     foreign = "tc qdisc add dev eth1 root tbf rate 1gbit burst 1mb latency 50ms"
-    fault = FAULTS["narrow", "available"]
+    fault = FAULTS["throttle", "leader"]
     with service.changed("h4", foreign, "tc qdisc delete dev eth1 root"), only_h4(remotes) as h4:
-        assert "eth1 has a queueing discipline of its own" in reasons(h4, "delay", "narrow")
+        assert "eth1 has a queueing discipline of its own" in reasons(h4, "delay", "throttle")
         with pytest.raises(CannotInject, match="discipline of its own"):
             fault.inject(remotes, ON_H4)
         place = Place(remotes["h4"], ON_H4, ())
