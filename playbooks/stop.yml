@@ -8,6 +8,8 @@
 
 - name: Check that the service is deployed
   ansible.builtin.import_playbook: parts/require_deployed.yml
+  vars:
+    deployed_may_be_old: true  # a stop is the first step of an upgrade from any release
 
 - name: Stop the service
   hosts: tinysns_hosts

@@ -17,3 +17,10 @@
         that: deployed_sns.stat.exists
         fail_msg: "Nothing is deployed on {{ inventory_hostname }} yet: run ansible-playbook deploy.yml"
         quiet: true
+
+    - name: Check the release
+      ansible.builtin.import_role:
+        name: tinysns.cluster.cluster
+        tasks_from: require_release.yml
+      become: true
+      when: deployed_may_be_old is not defined

@@ -1,5 +1,6 @@
 """The filters `problems`, `warnings` and `local_path`, which pass Ansible's variables to plugin_utils/preflight."""
 
+import json
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
@@ -15,6 +16,8 @@ def problems(hostvars: HostVars, groups: Mapping[str, list[str]], purpose: str =
     hosts = _hosts(groups)
     if purpose == "invocation":
         return _invocation_problems(hostvars, hosts)
+    if purpose == "release":
+        return preflight.hosts.old_release_problems(_release_facts(hostvars, hosts))
     used = preflight.settings.OF_DESTROY if purpose == "destroy" else preflight.settings.specifications()
     given = {host: _settings(host, hostvars[host], used) for host in hosts}
     facts = {host: hostvars[host]["cluster_seen"] for host in hosts if "cluster_seen" in hostvars[host]}
@@ -22,7 +25,9 @@ def problems(hostvars: HostVars, groups: Mapping[str, list[str]], purpose: str =
         return preflight.destroy_problems(given, facts)
     replaced = {name for host in hosts for name in names(hostvars[host].get("replace_host"))}
     inaccessible = {host: found for host in hosts if (found := access.problem(host, hostvars[host]))}
-    return preflight.deploy_problems(groups, given, facts, inaccessible, replaced, Path(ca) if ca else None)
+    ca_folder = Path(ca) if ca else None
+    is_deploy = purpose == "deploy"
+    return preflight.deploy_problems(groups, given, facts, inaccessible, replaced, ca_folder, is_deploy=is_deploy)
 
 
 def warnings(hostvars: HostVars, groups: Mapping[str, list[str]], of_play: Iterable[str] = ()) -> list[str]:
@@ -39,6 +44,12 @@ def _invocation_problems(hostvars: HostVars, hosts: list[str]) -> list[str]:
     for host in hosts:
         found |= hostvars[host].get("invocation_evaluated", {}).get("problems", {})
     return preflight.settings.with_hosts({host: dict.fromkeys(found[host]) for host in found}, of_all=hosts)
+
+
+def _release_facts(hostvars: HostVars, hosts: list[str]) -> dict[str, dict[str, Any]]:
+    """Return what each host has printed in roles/cluster/tasks/require_release.yml."""
+    lines = {host: hostvars[host].get("cluster_releases", {}).get("stdout_lines", ()) for host in hosts}
+    return {host: json.loads(line) for host in hosts for line in lines[host] if '"oldest_neighbour": ' in line}
 
 
 def _hosts(groups: Mapping[str, list[str]]) -> list[str]:

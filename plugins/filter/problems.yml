@@ -6,7 +6,12 @@ DOCUMENTATION:
   options:
     _input: {description: The variable C(hostvars). Inspected hosts have C(cluster_seen)., type: dict}
     groups: {description: The variable C(groups)., type: dict}
-    purpose: {description: The playbook that asks., choices: [deploy, destroy, invocation], default: deploy}
+    purpose:
+      description:
+        - The playbook that asks. C(maintain) stands for those that run C(preflight.yml), but are no deploy.
+        - C(invocation) checks only the variables of a playbook, and C(release) only the age of the hosts' release.
+      choices: [deploy, maintain, destroy, invocation, release]
+      default: deploy
     ca: {description: The folder of the certificate authority once it is known., type: path}
 
 RETURN:

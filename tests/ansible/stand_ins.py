@@ -140,8 +140,8 @@ class StandIns:
         restore_look = {"state": "founded", "cluster_id": "c1", "users": self.users, "applied_index": 9, "plan": None}
         answers = {
             "sns status": "all processes are up",
-            "sns status --json": status | {"backup_routers": [*nodes]},
-            "sns restore look": restore_look | {"data": "/data"},
+            "sns status --json": status | {"backup_routers": [*nodes], "voters_healthy": True},
+            "sns restore look": restore_look | {"data": "/data", "posts": 0},
             "cat /run/tinysns-probe.json": {"failure": "", "longest_pause_ms": 0},
             '"compare"': "outdated: it runs another release" if self.is_outdated else "",
         }
@@ -169,7 +169,7 @@ class StandIns:
             "units": ["tinysns-slave", "tinysns-router"][: 2 if node == 1 else 1], "has_backup_router": node != 1,
             "has_user": True, "missing_packages": [], "releases": [RELEASE["id"]], "files": {},
             "client": {}, "tls": tls, "wants_tls": tls, "upgrading": False,
-            "can_go_back": True, "release": "earlier", "runs_old_release": False, "saved_old_release": False,
+            "can_go_back": True, "release": "earlier", "saved_old_release": False,
         }  # fmt: skip
 
 

@@ -1,6 +1,7 @@
 """The local facts describe a service of any release, also a damaged one. The lab tests check those of the system."""
 
 import importlib.util
+import json
 import shutil
 import tarfile
 import tomllib
@@ -13,10 +14,11 @@ from tests import certificates
 from tests.ansible.playbook import REPOSITORY
 
 MEMBERS = 'members = [\n  {{ name = "c", node = {}, address = "127.0.0.3:3011", slave = "127.0.0.3:3012" }},\n]\n'
+VERSIONS = [("0.1.0", True), ("0.8.0", True), ("0.9.0", False), ("0.10.0.dev0", False)]  # and whether each is too old
 
 
 class Host:
-    """Has the files that releases 0.1.0 to 0.2.0 install."""
+    """Has the files that every release installs."""
 
     def __init__(self, folder: Path) -> None:
         spec = importlib.util.spec_from_file_location("facts", REPOSITORY / "roles/cluster/files/describe_host.py")
@@ -36,7 +38,8 @@ class Host:
 
     def facts(self, data: str = "") -> dict[str, Any]:
         settings = dict.fromkeys(("config", "release_root"), str(self.folder)) | {"data": data or str(self.folder)}
-        return self.program.service_facts(settings | {"files": []}) | self.program.data_facts(Path(settings["data"]))
+        facts = self.program.service_facts(settings | {"files": []}) | self.program.release_facts()
+        return facts | self.program.data_facts(Path(settings["data"]))
 
 
 @pytest.fixture
@@ -79,18 +82,28 @@ def test_a_rollback_needs_the_same_schema_and_members(host: Host, schema: int, n
     assert host.facts()["can_go_back"] is can_go_back
 
 
-@pytest.mark.parametrize(("version", "is_old"), [("0.1.0", True), ("0.3.0", False), ("0.10.0.dev0", False)])
+@pytest.mark.parametrize(("version", "is_old"), VERSIONS)
 def test_an_old_release_is_found_after_another_one_was_installed(host: Host, version: str, is_old: bool) -> None:
     (host.folder / "site7/tinysns/__init__.py").write_text(f'__version__ = "{version}"\n')
     with tarfile.open(host.folder / "previous.tar", "w") as tar:
-        tar.add(host.folder / "tinysns-slave.service")
+        for name in ("master.toml", "tinysns-slave.service"):
+            tar.add(host.folder / name)
+    assert (host.facts()["has_old_release"], host.facts()["can_go_back"]) == (is_old, not is_old)
     host.install(schema=8, node=3)
+    assert not host.facts()["has_old_release"]
     assert (host.facts()["runs_old_release"], host.facts()["saved_old_release"]) == (False, is_old)
     (process := host.folder / "proc/51").mkdir(parents=True)
     (process / "environ").write_text(f"A=1\0PYTHONPATH={host.folder}/site7\0")
     for unit, is_ours in (("tinysns-slave", True), ("tinysns-probe", False)):
         (process / "cgroup").write_text(f"0::/system.slice/{unit}.service\n")
         assert host.facts()["runs_old_release"] is (is_old and is_ours)
+
+
+def test_without_settings_only_the_release_is_described(host: Host, capsys: pytest.CaptureFixture[str]) -> None:
+    (host.folder / "site7/tinysns/__init__.py").write_text('__version__ = "0.8.0"\n')
+    host.program.main()
+    expected = {"oldest_neighbour": "0.9.0", "has_old_release": True, "runs_old_release": False}
+    assert json.loads(capsys.readouterr().out) == expected
 
 
 def test_the_top_level_of_settings_is_read_as_tomllib_reads_it(host: Host) -> None:

@@ -1,50 +1,70 @@
-"""A release before 0.3.0 never runs beside this one: playbooks announce a stop, stop all processes, and start them."""
+"""A playbook that meets a release older than OLDEST_NEIGHBOUR changes nothing, and names a way that works.
+
+test_preflight.py has the rules, and tests/storage/test_releases.py opens the data of every release.
+"""
 
 from pathlib import Path
 
 import pytest
 
-from tests.ansible.stand_ins import Run, StandIns
+from tests.ansible.stand_ins import DELETION, Run, StandIns
 
-pytestmark = [pytest.mark.ansible, pytest.mark.minutes]
+pytestmark = pytest.mark.ansible
 
-ANNOUNCEMENT = "the service will stop on all hosts"
-UNITS = ("m1", "m1", "m2", "m3")  # the machines of the router and the slaves
-STOP, START, RESTART = (f'"state": "{state}"' for state in ("stopped", "started", "restarted"))
+STOPPED = {"has_old_release": True, "runs": False, "schema": 1}
+RUNNING = STOPPED | {"runs_old_release": True, "runs": True}
+SAVED = {"saved_old_release": True, "can_go_back": False}
 
 
-def steps(run: Run) -> list[tuple[str, str]]:
-    """Return each state that a unit of the service was given, with its machine."""
-    ours = [(machine, text) for machine, text in run.commands if '"name": "tinysns-probe"' not in text]
-    return [(state, machine) for machine, text in ours for state in (STOP, START, RESTART) if state in text]
+def run(folder: Path, playbook: str, facts: dict[str, object], *arguments: str) -> Run:
+    folder.mkdir(exist_ok=True)
+    hosts = StandIns(folder, voters=1, masters="1", facts=facts, levels={"level": 2, "release_level": 5})
+    return hosts.run(f"playbooks/{playbook}.yml", *arguments)
 
 
 @pytest.mark.parametrize(
-    ("playbook", "fact"),
-    [("upgrade.yml", "runs_old_release"), ("deploy.yml", "runs_old_release"), ("rollback.yml", "saved_old_release")],
+    ("playbook", "facts"),
+    [
+        ("deploy", RUNNING),
+        ("upgrade", RUNNING),
+        ("backup", RUNNING),
+        ("restore", RUNNING),
+        ("start", STOPPED),
+        ("restart", STOPPED),
+        ("rollback", SAVED),
+        ("upgrade", SAVED | {"upgrading": True}),
+    ],
 )
-def test_all_processes_stop_before_one_starts(tmp_path: Path, playbook: str, fact: str) -> None:
-    run = StandIns(tmp_path, voters=3, masters="123", facts={fact: True}).run(f"playbooks/{playbook}")
-    run.outcome.succeeded()
-    assert run.outcome.prose.index(ANNOUNCEMENT) < run.outcome.prose.index("changed: [")
-    taken = steps(run)
-    taken = taken[taken.index((STOP, "m1")) :]
-    assert sorted(taken[:4]) == [(STOP, machine) for machine in UNITS]
-    assert sorted(taken[4:]) == [(START, machine) for machine in UNITS]
-    assert not run.machines("sns probe")
+def test_a_playbook_changes_nothing_and_names_the_way(tmp_path: Path, playbook: str, facts: dict[str, object]) -> None:
+    outcome = run(tmp_path, playbook, facts).outcome
+    assert outcome.status == 2
+    assert not outcome.changed
+    for words in ("older than 0.9.0", "playbooks/upgrade.yml", "playbooks/finish_upgrade.yml"):
+        assert words in outcome.errors
 
 
-def test_a_stop_needs_all_hosts(tmp_path: Path) -> None:
-    run = StandIns(tmp_path, voters=3, masters="123", facts={"runs_old_release": True}).run(
-        "playbooks/deploy.yml", "--limit", "h1,h2"
-    )
-    assert "leave out --limit" in run.outcome.prose
-    assert steps(run) == []
+@pytest.mark.minutes
+def test_a_stop_a_deploy_and_the_finish_upgrade_any_release(tmp_path: Path) -> None:
+    stop = run(tmp_path / "stop", "stop", RUNNING | SAVED)
+    stop.outcome.succeeded()
+    assert stop.machines('"state": "stopped"')
+    deploy = run(tmp_path / "deploy", "deploy", STOPPED | SAVED)
+    deploy.outcome.succeeded()
+    assert not deploy.machines(DELETION)
+    finish = run(tmp_path / "finish", "finish_upgrade", SAVED)
+    finish.outcome.succeeded()
+    assert finish.machines("sns raise-level")
+    assert finish.machines('/previous.tar"')
 
 
-def test_an_upgrade_fails_if_it_cannot_stop_a_host(tmp_path: Path) -> None:
-    hosts = StandIns(tmp_path, voters=3, masters="123", facts={"runs_old_release": True}, lost_at={"m3": STOP})
-    run = hosts.run("playbooks/upgrade.yml")
-    assert run.outcome.status != 0
-    assert "because h3 cannot be reached" in run.outcome.prose
-    assert "Finish the upgrade" not in run.outcome.prose
+@pytest.mark.minutes
+def test_an_upgrade_replaces_the_saved_files_of_an_old_release(tmp_path: Path) -> None:
+    upgrade = run(tmp_path, "upgrade", SAVED)
+    upgrade.outcome.succeeded()
+    assert upgrade.machines("mv previous.tar.new previous.tar")
+
+
+def test_a_release_of_any_age_can_be_destroyed(tmp_path: Path) -> None:
+    destroy = run(tmp_path, "destroy", RUNNING, "-e", "destroy_confirm=yes")
+    destroy.outcome.succeeded()
+    assert destroy.machines(DELETION)

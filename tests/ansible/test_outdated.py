@@ -47,11 +47,10 @@ class Host:
         unit = f"Environment=PYTHONPATH={release} PYTHONSAFEPATH=1\nRuntimeDirectory=sns\n"
         (self.folder / "tinysns-slave.service").write_text(unit)
 
-    def start(self, name: str, program: str = RECORDING, *, is_old: bool = False) -> None:
+    def start(self, name: str, program: str = RECORDING) -> None:
         environment = {"PYTHONPATH": "/opt/one", "INVOCATION_ID": os.urandom(16).hex()}
-        if not is_old:
-            environment["TINYSNS_RECORD_FOLDER"] = str(self.folder / "sns")
-            environment["TINYSNS_RECORD_FILES"] = str(self.settings)
+        environment["TINYSNS_RECORD_FOLDER"] = str(self.folder / "sns")
+        environment["TINYSNS_RECORD_FILES"] = str(self.settings)
         command, pipe = [sys.executable, "-c", program, name], subprocess.PIPE
         process = self._processes.enter_context(subprocess.Popen(command, env=environment, stdin=pipe, stdout=pipe))
         assert process.stdout.readline() == b"\n"
@@ -83,22 +82,19 @@ def test_the_content_of_a_file_decides_and_not_its_time(host: Host) -> None:
     assert host.ask() == [f"outdated: the master has loaded another {host.settings}"]
 
 
-def test_a_process_of_0_2_0_is_compared_by_its_release(host: Host) -> None:
-    host.start("slave")  # its record stays after a rollback
-    host.start("slave", SILENT, is_old=True)
-    host.settings.write_text("a = 2")
-    assert host.ask() == []
+def test_a_process_of_another_release_is_outdated(host: Host) -> None:
+    host.start("slave")
     host.install("/opt/two")
     assert host.ask() == ["outdated: the slave runs /opt/one, not /opt/two"]
 
 
 def test_a_mark_lasts_until_the_process_restarts(host: Host) -> None:
     for name in ("slave", "master"):
-        host.start(name, SILENT, is_old=True)
+        host.start(name)
     host.ask("mark")
-    host.start("slave", SILENT, is_old=True)
+    host.start("slave")
     assert host.ask() == ["outdated: the master is marked for a restart"]
-    host.start("master", SILENT, is_old=True)
+    host.start("master")
     assert host.ask() == []
 
 

@@ -8,7 +8,6 @@ import os
 import re
 import subprocess
 import sys
-import tarfile
 from collections import Counter
 from pathlib import Path
 
@@ -92,8 +91,8 @@ def test_a_playbook_works_from_another_folder_without_ansible_cfg(tmp_path: Path
 
 
 def test_a_host_that_cannot_be_reached_is_named(tmp_path: Path) -> None:
-    outcome = preflight(inventory(tmp_path, base_min_python="3.11"))
-    assert "base_min_python and base_min_data_mb are ignored" in outcome.prose
+    outcome = preflight(inventory(tmp_path, slave_por=4012))
+    assert "did you mean slave_port?" in outcome.prose
     assert outcome.status != 0
     assert "a: 127.0.0.1 cannot be reached over SSH:" in outcome.prose
     assert not outcome.changed
@@ -245,7 +244,7 @@ def test_the_leader_is_restarted_last_in_every_round(tmp_path: Path, turns: str,
 def test_problems_are_reported_even_while_the_first_host_is_down(tmp_path: Path) -> None:
     """By one that answers, though a play before has lost the first one, and though that has no journal to show."""
     masters = [{"name": name, "serving": name in "bc"} for name in "abcd"]
-    found = json.dumps({"leader": "b", "masters": masters, "backup_routers": []})
+    found = json.dumps({"leader": "b", "masters": masters, "backup_routers": [], "voters_healthy": False})
     for name in ("sns", "journalctl"):
         program = tmp_path / name
         program.write_text(f"#!/bin/sh\necho '{found}'\necho 'not well: d refuses' >&2\nexit 3\n")
@@ -274,34 +273,10 @@ def test_a_backup_is_made_on_a_standby_that_can_be_reached(tmp_path: Path) -> No
     sns.write_text(f"#!/bin/sh\necho '{json.dumps({'leader': 'b', 'masters': masters})}'\n")
     sns.chmod(0o755)
     invocation, backup = yaml.safe_load(with_another_sns("backup.yml", tmp_path))
-    backup["tasks"][5:] = [{"ansible.builtin.assert": {"that": "backup_host == 'c'"}}]
+    backup["tasks"][4:] = [{"ansible.builtin.assert": {"that": "backup_host == 'c'"}}]
     playbook = tmp_path / "backup.yml"
     playbook.write_text(yaml.safe_dump([invocation, backup]))
     play(str(playbook), "-i", str(all_but_the_first_are_here(tmp_path)), "-e", only_room(tmp_path)).succeeded()
-
-
-def test_the_folders_of_a_release_without_backups_are_saved_only_when_it_is_stopped(tmp_path: Path) -> None:
-    for name, script in {"sns": "exit 2", "systemctl": "echo $UNIT_STATE"}.items():
-        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
-        (tmp_path / name).chmod(0o755)
-    data, backups, playbook = tmp_path / "data", tmp_path / "backups", tmp_path / "backup.yml"
-    data.mkdir()
-    (data / "cluster.json").write_text("{}")
-    playbook.write_text(with_another_sns("backup.yml", tmp_path))
-    folders = {"tinysns_data": str(data), "backup_folder": str(backups), "backup_room": str(tmp_path)}
-    path = inventory(tmp_path, ansible_become=False, ansible_connection="local", **folders)
-    command = (str(playbook), "-i", str(path), "-e", only_room(tmp_path))
-    environment = os.environ | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
-    running = play(*command, environment=environment | {"UNIT_STATE": "active"})
-    assert running.status != 0
-    assert "Run playbooks/stop.yml, then this playbook" in running.errors
-    assert not backups.exists()
-    play(*command, environment=environment | {"UNIT_STATE": "inactive"}).succeeded()
-    (folder,) = backups.iterdir()
-    for host in HOSTS:
-        with tarfile.open(folder / f"{host}.tar.gz") as archive:
-            assert archive.getnames() == [".", "./cluster.json"]
-    assert not list(tmp_path.glob("tinysns-backup-*"))
 
 
 def test_sns_sql_reads_without_sqlite3_and_cannot_write(tmp_path: Path) -> None:

@@ -40,7 +40,7 @@ def slave_pids(service: Service) -> list[str]:
 
 
 def test_a_firewall_between_the_hosts_is_found_before_anything_is_changed(service: Service) -> None:
-    rule = 'type filter hook input priority 0; iifname "eth1" tcp dport 3013-3017 drop'  # allows the ports of 0.1.0
+    rule = 'type filter hook input priority 0; iifname "eth1" tcp dport 3013-3017 drop'  # allows the plaintext ports
     with service.changed("h3", f"nft 'table inet wall {{ chain in {{ {rule}; }}; }}'", "nft delete table inet wall"):
         assert_refused(deploy(), "h3: h1, h2, h4 cannot reach", "3013, 3014, 3015, 3016, 3017:")
 
@@ -111,7 +111,7 @@ def installed_files(service: Service) -> list[str]:
 
 
 def interrupt_an_upgrade(service: Service) -> None:
-    """Leave what the upgrade of an old release would. The release that it has saved has another schema."""
+    """Leave what an interrupted upgrade would. The release that it has saved has another schema."""
     left_behind = f"""
         mkdir -p {OLD}/site {RELEASES}/notes {KEPT}/site/tinysns/storage
         touch {OLD}/zz-complete {KEPT}/zz-complete {RELEASES}/notes/mine {CONFIG}/upgrading

@@ -30,6 +30,8 @@
 
 - name: Check that the hosts can run the service
   ansible.builtin.import_tasks: check.yml
+  vars:
+    cluster_purpose: "{{ 'deploy' if members_may_change | default(false) else 'maintain' }}"
 
 - name: Plan the members
   ansible.builtin.import_role:

@@ -2,7 +2,7 @@
 - name: Record the reason
   ansible.builtin.set_fact:
     release_problem: >-
-      {{ inventory_hostname }}: {{ release_reason | default(ansible_failed_result.msg) | default('it failed') }}
+      {{ inventory_hostname }}: {{ ansible_failed_result.msg | default('it failed') }}
 
 - name: Mark the upgrade as failed
   ansible.builtin.group_by:

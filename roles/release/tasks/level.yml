@@ -1,5 +1,5 @@
 # Sets release_levels: the level of the cluster, and the highest one that all its masters can apply.
-# Each host answers, because a host with the files of an earlier release knows no level.
+# Each host answers, because one that cannot read the status must keep the level from rising.
 - name: Read the status
   ansible.builtin.command: /usr/local/bin/sns status --json
   register: release_status
