@@ -141,7 +141,7 @@ class StandIns:
         answers = {
             "sns status": "all processes are up",
             "sns status --json": status | {"backup_routers": [*nodes], "voters_healthy": True},
-            "sns restore look": restore_look | {"data": "/data", "posts": 0},
+            "sns restore look": restore_look | {"data": "/data", "posts": 7},
             "cat /run/tinysns-probe.json": {"failure": "", "longest_pause_ms": 0},
             '"compare"': "outdated: it runs another release" if self.is_outdated else "",
         }

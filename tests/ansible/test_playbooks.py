@@ -135,7 +135,7 @@ def test_a_restore_replaces_no_users_without_consent(tmp_path: Path) -> None:
     hosts = StandIns(tmp_path, voters=1, masters="1", users=2)
     run = hosts.run("playbooks/restore.yml", f"-erestore_from={empty_backup(tmp_path)}")
     assert "-e restore_replaces=c1" in run.outcome.errors
-    for fact in ("backup 0 users and 0 posts", "another cluster", "checksum none", "2 users and an unknown number of"):
+    for fact in ("backup 0 users and 0 posts", "another cluster", "checksum none", "2 users and 7 posts"):
         assert fact in run.outcome.prose
     assert run.machines("sns restore prepare") == set()
 
