@@ -78,9 +78,7 @@ upgrade_budget_ms:
   type: float
   default: 5000
   description: Longest client pause before `upgrade.yml` rolls back
-  limits: [0, .inf]
 verify_seconds:
   type: float
   default: 60
   description: Number of checks, 1 s apart, for a healthy cluster at a playbook's end
-  limits: [0, .inf]

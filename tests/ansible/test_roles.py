@@ -7,6 +7,7 @@ import jinja2
 import pytest
 import yaml
 
+from plugins.plugin_utils.preflight.settings import limits, playbook_variables, specifications
 from tests.ansible.playbook import REPOSITORY
 from tests.ansible.specs import ROLES, options
 
@@ -24,10 +25,13 @@ def test_a_role_declares_its_settings(role: Path) -> None:
         assert name.startswith(prefixes), f"{name} of {role.name} does not say whose it is"
         assert option["description"]
         assert option["example"] != option.get("default"), f"{name}: a test must set it to something else"
-        if option["type"] in ("int", "float"):
-            assert option["limits"][0] <= option["example"] <= option["limits"][1], name
         if "default" in option:
             assert option["default"] == defaults[name], f"{name}: argument_specs and defaults differ"
+
+
+def test_exactly_the_numbers_have_limits() -> None:
+    specs = specifications() | playbook_variables()
+    assert limits().keys() == {name for name, spec in specs.items() if spec["type"] in ("int", "float")}
 
 
 @pytest.mark.parametrize(

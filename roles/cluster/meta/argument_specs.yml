@@ -1,4 +1,4 @@
-# For all roles: `limits` has the lowest and the highest value of a number, and a test sets each `example`.
+# For all roles: the collection's meta/limits.yml has the limits of each number, and a test sets each `example`.
 # tasks/check.yml checks the settings of all roles once. This entry point is not called `main`, because Ansible
 # would then check it again for each role that depends on this one.
 argument_specs:
@@ -18,49 +18,41 @@ argument_specs:
         type: int
         default: 3010
         description: Plaintext client port of all routers
-        limits: [1024, 65535]
         example: 4010
       master_port:
         type: int
         default: 3011
         description: Masters' plaintext client port
-        limits: [1024, 65535]
         example: 4011
       slave_port:
         type: int
         default: 3012
         description: Slaves' port for `sns status` and `sns logs`
-        limits: [1024, 65535]
         example: 4012
       master_peer_port:
         type: int
         default: 3013
         description: Masters' consensus port
-        limits: [1024, 65535]
         example: 4013
       router_inner_port:
         type: int
         default: 3014
         description: TLS port of all routers for masters' reports
-        limits: [1024, 65535]
         example: 4014
       master_inner_port:
         type: int
         default: 3015
         description: Masters' TLS port for routers, operators and other masters
-        limits: [1024, 65535]
         example: 4015
       router_tls_port:
         type: int
         default: 3016
         description: TLS client port of all routers
-        limits: [1024, 65535]
         example: 4016
       master_tls_port:
         type: int
         default: 3017
         description: Masters' TLS client port
-        limits: [1024, 65535]
         example: 4017
       tinysns_plaintext:
         type: bool
@@ -76,7 +68,6 @@ argument_specs:
         type: int
         default: 3020
         description: Router's metrics port; the master uses port+1 and the slave port+2
-        limits: [1024, 65533]
         example: 4020
       tinysns_mutual_tls:
         type: bool
@@ -140,7 +131,6 @@ argument_specs:
         type: float
         default: 10
         description: How long a proxied request without a deadline waits for a master
-        limits: [0.1, 600]
         example: 9
       master_dialect:
         type: str

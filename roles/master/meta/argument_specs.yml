@@ -6,25 +6,21 @@ argument_specs:
         type: float
         default: 10
         description: How long a request without a deadline waits for a leader
-        limits: [0.1, 600]
         example: 9
       master_reserve_mb:
         type: int
         default: 64
         description: Free disk space (MiB) a master needs to lead; values below 48 act as 48
-        limits: [16, 1000000]
         example: 32
       master_retention_posts:
         type: int
         default: 0
         description: Keep at least this many newest posts, typically up to twice that; 0 keeps all
-        limits: [0, 1000000000]
         example: 100000
       master_stuck_seconds:
         type: float
         default: 30
         description: How long Python may compute without applying a write before the master steps aside
-        limits: [5, 3600]
         example: 20
       master_max_waiting_calls:
         type: int
@@ -32,24 +28,20 @@ argument_specs:
         description: >-
           New calls of one method that may wait for a master, after which further ones fail with CANCELLED. Set 200 if
           gRPC stubs overload it and course clients use a router; 0 keeps all
-        limits: [0, 100000]
         example: 200
       master_keep_entries:
         type: int
         default: 20000
         description: Log entries kept after compaction, so masters can catch up without a snapshot
-        limits: [100, 10000000]
         example: 2000
       master_compact_every_entries:
         type: int
         default: 50000
         description: Log length that triggers compaction; up to double on some masters
-        limits: [100, 10000000]
         example: 3000
       master_election_ms:
         type: float
         description: Each voter's election timeout; by default 400, or `master_suspect_ms` if higher
-        limits: [150, 60000]
         example: 500
       master_suspect_ms:
         type: float
@@ -57,19 +49,16 @@ argument_specs:
           Leader silence after which the voters jointly replace it; by default 80, or `master_election_ms` if you raise
           that. It grows on busy hosts, up to `master_election_ms`. A leader survives shorter hangs; near 30000, also
           raise `slave_stuck_seconds`
-        limits: [20, 60000]
         example: 90
       master_heartbeat_ms:
         type: float
         description: >-
           Raft heartbeat interval; by default 100, at most a third of `master_election_ms`. In between, the leader sends
           four pulses per `master_suspect_ms`
-        limits: [50, 20000]
         example: 110
       master_disk_stall_ms:
         type: float
         description: >-
           Log write latency at which the master transfers leadership; by default 1000. A higher value is also the lag
           allowed before a master steps aside
-        limits: [10, 5000]
         example: 1100

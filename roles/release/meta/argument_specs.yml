@@ -11,5 +11,4 @@ argument_specs:
         type: int
         default: 3
         description: Releases to keep per host, plus the rollback release
-        limits: [1, 100]
         example: 2

@@ -8,13 +8,11 @@ argument_specs:
         type: float
         default: 0
         description: Delay before restarting a master that exited
-        limits: [0, 3600]
         example: 0.5
       slave_stuck_seconds:
         type: float
         default: 30
         description: How long a master's Python may hang before the slave kills it
-        limits: [5, 3600]
         example: 20
       slave_kill_window_seconds:
         type: float
@@ -22,18 +20,15 @@ argument_specs:
         description: >-
           Fault interval of your chaos runs. It only limits `slave_restart_delay_seconds`, which must be at least 5
           lower
-        limits: [5, 86400]
         example: 40
       slave_settle_seconds:
         type: int
         default: 60
         description: >-
           Number of checks, 1 s apart, for a restarted master to serve and catch up; the actual timeout is longer
-        limits: [1, 86400]
         example: 90
       slave_near_entries:
         type: int
         default: 1000
         description: Replication lag, in log entries, that still counts as caught up
-        limits: [1, 1000000]
         example: 900
