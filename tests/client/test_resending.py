@@ -84,7 +84,7 @@ async def test_abandoned_writes_are_not_sent_again_and_again_to_slow_masters(
     assert tries[-1] <= len(cluster.masters) + ended_streams
 
     if end == "a caller comes":
-        (stream,) = (one._writes._sender._stream for one in sessions if one._sender.can_wait)
+        (stream,) = (one._writes._sender._stream for one in sessions if one._writes._sender.can_wait)
         sessions[0]._writes.submit(Login("ada"))
         with takes(0, Limits().try_seconds):
             await until(lambda: stream.over)
