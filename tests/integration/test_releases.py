@@ -128,12 +128,11 @@ async def check_client_toml(service: LocalCluster, release: str, monkeypatch: py
 
 
 async def post_and_delete(service: LocalCluster, client: Client, release: str) -> list[TimelinePost]:
-    """Post at the level of the release, raise the level, and delete the posts while a host is down. Return them."""
+    """Post, delete at the level of the release while a host is down, and delete at the newest. Return the posts."""
     timeline = releases.users(release)["u1"].timeline  # u1 follows u3
-    await client.user("u3").post(["first", "second"])
+    await client.user("u3").post(["first", "second"], key="a new key")
     first, second = await client.history("u1", timeline[-1].position)
     assert [(post.author, post.text) for post in (first, second)] == [("u3", "first"), ("u3", "second")]
-    await members.raise_level(service.routers, 120, service.to_master)
     await repeat_writes(service, client, releases.details(release))
     restarted = await service.leader()
     service.kill_host(restarted)
@@ -141,6 +140,8 @@ async def post_and_delete(service: LocalCluster, client: Client, release: str) -
     service.revive_host(restarted)
     await service.leader()
     assert await client.history("u1", only=(service.client_masters[restarted],)) == [*timeline, second]
+    await service.ready()
+    await members.raise_level(service.routers, 120, service.to_master)
     async with channel_to(service.masters.values()) as channel:
         request = sns_pb2.DeletePostRequest(author="u3", position=second.position, key="key")
         assert (await SnsStub(channel).DeletePost(request)).found
@@ -183,7 +184,7 @@ async def test_data_of_an_earlier_release_is_served_whole(
     await check_states(service, details, levels.NEWEST)
 
 
-async def test_old_data_refuses_deletions_and_keys_until_all_members_let_its_level_rise(
+async def test_the_level_of_old_data_rises_only_when_all_members_can_apply_it(
     make_service: Callable[..., LocalCluster], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     service = make_service(len(releases.HOSTS), run_master=OLDER_MASTER)
@@ -192,8 +193,6 @@ async def test_old_data_refuses_deletions_and_keys_until_all_members_let_its_lev
     await service.ready()
     leader = await service.leader()
     standby = next(name for name in reversed(service.names) if name != leader)
-    timeline = releases.users("0.2.0")["u1"].timeline
-    post = next(post for post in timeline if post.author == "u3")
 
     async def raise_level() -> None:
         await members.raise_level([service.router], 120, service.to_master)
@@ -208,16 +207,7 @@ async def test_old_data_refuses_deletions_and_keys_until_all_members_let_its_lev
         with pytest.raises(Definite, match=f"{standby} does not answer"):
             await raise_level()
 
-    async with service.client() as client:
-        author = client.user("u3")
-        with pytest.raises(Definite, match=r"finish_upgrade\.yml"):
-            await author.delete_post(post.position)
-        with pytest.raises(Definite, match=r"finish_upgrade\.yml"):
-            await author.post("with a key", key="key")
-        assert await client.history("u1") == timeline
-
-        service.revive(standby)
-        await raise_level()
-        service.stop_slave(standby)
-        assert await author.delete_post(post.position)
-        assert await author.post("with a key", key="key") == await author.post("with a key", key="key")
+    service.revive(standby)
+    await service.ready()
+    await raise_level()
+    assert [(await service.master_status(name, 60)).level for name in service.names] == 4 * [levels.NEWEST]

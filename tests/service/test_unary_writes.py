@@ -141,18 +141,11 @@ async def test_a_deletion_needs_no_key_and_only_a_key_repeats_its_reply(master: 
     )
 
 
-async def test_a_deletion_below_its_level_is_rejected_only_after_a_read_barrier(master: Member) -> None:
-    await prepare(master)
-    deletion = {"author": "ann", "position": (await call(master, "CreatePost")).position}
-    master.submitter.level = levels.ONE_LIMIT
-    rejected = call(master, "DeletePost", **deletion)
-    assert await fails(rejected, "FAILED_PRECONDITION", "finish_upgrade.yml") == ("UPGRADE_NEEDED", True)
-
-    async def apply_the_rise() -> None:
-        master.submitter.level = levels.NEWEST
-
-    master.submitter.read_barrier = apply_the_rise
-    assert (await call(master, "DeletePost", **deletion)).found
+async def test_a_write_is_rejected_below_its_level(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(writes.KINDS, writes.Login, writes.KINDS[writes.Login]._replace(level=levels.NEWEST + 1))
+    assert await fails(call(master, "Login"), "FAILED_PRECONDITION", "finish_upgrade.yml") == ("UPGRADE_NEEDED", False)
+    master.submitter.level += 1
+    assert (await call(master, "Login")).is_new
 
 
 async def test_a_temporary_failure_is_indefinite_because_an_earlier_attempt_may_take_effect(tmp_path: Path) -> None:

@@ -17,7 +17,10 @@ REMOVALS = 3
 ONE_LIMIT = 4
 """Release 0.4.0: posts expire by the limit in the state, whichever limit they carry (storage/retention.py)."""
 ALL_NUMBERED = 5
-"""Release 0.5.0: deletions and writes with keys have numbers in the session of their caller."""
+"""Release 0.5.0: deletions and writes with keys have numbers in the session of their caller.
+
+Masters accept these at any level, because no rule differs and every release that can run beside this one applies them.
+"""
 NEWEST = ALL_NUMBERED
 
 

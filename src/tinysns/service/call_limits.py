@@ -6,7 +6,6 @@ from contextlib import asynccontextmanager
 
 import grpc
 
-from tinysns.domain.levels import LevelTooLow
 from tinysns.domain.names import Refused
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
@@ -24,8 +23,6 @@ def failed(error: NotServing | Overloaded | Refused, *, definite: bool | None = 
             return CallFailed(grpc.StatusCode.UNAVAILABLE, "NOT_SERVING", str(error), definite=definite)
         case Overloaded():  # for calls with one write; streams use `overloaded`
             return overloaded(error, definite=True)
-        case LevelTooLow():
-            return CallFailed(grpc.StatusCode.FAILED_PRECONDITION, "UPGRADE_NEEDED", str(error))
         case _:
             return CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "REFUSED", str(error))
 

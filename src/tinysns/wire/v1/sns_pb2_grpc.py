@@ -156,7 +156,6 @@ class SnsServicer:
 
     def DeletePost(self, request, context):
         """Deletes a post. Without a key, a retry does no harm, but can report that it found no post.
-        Below level 5, it fails with FAILED_PRECONDITION, UPGRADE_NEEDED.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
