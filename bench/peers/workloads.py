@@ -31,7 +31,7 @@ from bench.writers import (
 from chaos.errors import CannotRun
 from chaos.measures.downtime import Wait, downtime_ms, longest_ms
 from chaos.traffic.helpers import Helper
-from chaos.traffic.probe import QUICK_SECONDS
+from chaos.traffic.recorded_client import QUICK_SECONDS
 from chaos.waiting import complete
 
 _AUTHOR, _COURSE_AUTHOR = "author", "student"

@@ -19,7 +19,7 @@ import grpc
 from chaos.measures.downtime import NEVER, NS_PER_MS, Wait, downtime_ms, longest_ns
 from chaos.runner.baseline_server import CALL, ECHO, BaselineServer
 from chaos.traffic.helpers import Helper
-from chaos.traffic.probe import QUICK_SECONDS
+from chaos.traffic.recorded_client import QUICK_SECONDS
 from tinysns.domain import pace
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime.tasks import EXIT_CRASH, Tasks

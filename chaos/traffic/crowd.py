@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from chaos.records.history import RECEIPT, read_writer, receipts_file
 from chaos.records.load import Pace
 from chaos.traffic.launcher import ClientProcess, Launcher, call_all, problems_of
-from chaos.traffic.library_clients import SILENT_SECONDS, LibraryUser, PacedWriter
-from chaos.traffic.recorded_client import RecordedClient, cancel
+from chaos.traffic.library_clients import LibraryUser, PacedWriter
+from chaos.traffic.recorded_client import SILENT_SECONDS, RecordedClient, cancel
 from tinysns.client import Client, Unreachable
 
 CLIENTS_PER_PROCESS = 250

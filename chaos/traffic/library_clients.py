@@ -13,7 +13,7 @@ import grpc
 from chaos.records.history import READ_PAUSE_NS, Result, text_of
 from chaos.records.lines import Recorder
 from chaos.records.load import Pace
-from chaos.traffic.recorded_client import RecordedClient, cancel
+from chaos.traffic.recorded_client import SILENT_SECONDS, RecordedClient, cancel
 from chaos.waiting import complete
 from tinysns.client import Client, Definite, Limits, SnsError, Unreachable
 from tinysns.client.low_level import history_batches, timeline_batches, writes_of
@@ -25,7 +25,6 @@ from tinysns.wire.v1 import master_pb2, sns_pb2
 _REREAD_LIMITS = Limits(deadline_seconds=120.0)  # after an hour of follows and unfollows, a timeline can be slow
 _IN_FLIGHT = 64  # most writes of a session; at this limit, a writer waits
 _POLL_SECONDS = 1.0  # interval at which a blocked writer checks whether it must stop
-SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
 READ_SECONDS = 2.0  # of a list or a page
 _PAGE_EVERY_SECONDS = 0.2
 _PAGE_POSTS = 100  # about 10 KB. The fault `throttle` delays such a page, even at the lightest load

@@ -6,11 +6,11 @@ import itertools
 
 from chaos.records.history import text_of
 from chaos.traffic.library_clients import LibraryUser
+from chaos.traffic.recorded_client import QUICK_SECONDS
 from tinysns.client import SnsError
 from tinysns.client.low_level import writes_of
 from tinysns.domain.writes import Post
 
-QUICK_SECONDS = 0.001  # between an answer and the next post, around a fault
 _RESTING_SECONDS = 0.1  # at other times, when quick posts would only take CPU time
 
 

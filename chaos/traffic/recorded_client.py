@@ -15,6 +15,9 @@ from chaos.traffic.helpers import give_up
 from tinysns.client import SnsError
 from tinysns.runtime import tasks
 
+QUICK_SECONDS = 0.001  # between an answer and the next post, around a fault
+SILENT_SECONDS = 60.0  # without a post for so long, the missing ones will not come; a slow follower gets more time
+
 
 @dataclass
 class RecordedClient(ABC):

@@ -5,7 +5,7 @@ import os
 from collections.abc import Callable
 from contextlib import aclosing
 from pathlib import Path
-from subprocess import PIPE
+from subprocess import PIPE, check_output
 
 import pytest
 
@@ -20,6 +20,14 @@ pytestmark = [pytest.mark.cluster, pytest.mark.git, pytest.mark.programs]
 PROGRAM = Path(__file__).with_name("posting_program.py")
 POSTS = 100  # of each author, before and after the kill
 AS_RELEASED = UNPATCHED | {"settings": {"master": QUICK_ELECTIONS}}  # the checks hold with any leader
+
+
+def test_the_clients_of_the_benchmarks_load_with_the_previous_library() -> None:
+    """`--against` runs them so."""
+    modules = "bench.peers.tiny, bench.peers.workloads, bench.crowd.audience, bench.mix.users, bench.scale.workers"
+    program = f"import tinysns, {modules}; print(tinysns.__version__)"
+    environment = os.environ | {"PYTHONPATH": str(library())}
+    assert check_output((python(), "-c", program), env=environment, text=True).strip() == VERSION
 
 
 async def test_the_previous_library_works_with_these_servers(make_service: Callable[..., LocalCluster]) -> None:
