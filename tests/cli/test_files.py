@@ -133,7 +133,7 @@ def test_a_mark_wins_over_a_named_encoding(service: Service, sns: Sns, form: For
 
 def test_a_named_encoding_wins_over_zero_bytes(service: Service, sns: Sns) -> None:
     service.write(Login("ada"))
-    named = {"UTF-8": "7\0ann\0hello", "latin-1": "aÿþb", "utf-16-be": "Āb", "utf-16-le": "hello"}
+    named = {"UTF-8": "7\0ann\0hello", "utf8": "\0a", "latin-1": "aÿþb", "utf-16-be": "Āb", "utf-16-le": "hello"}
     for encoding, text in named.items():
         sns("post", "ada", "-", "--encoding", encoding, input=f"{text}\n".encode(encoding))
     assert service.cluster.posted == list(named.values())
