@@ -75,10 +75,6 @@ class ClusterView(ClusterStatus):
             raise NotYet("; ".join(problems))
         return self
 
-    def restarts_since(self, before: "ClusterView") -> int:
-        """Count the masters that were restarted since `before`."""
-        return sum(now.pid != was.pid for was, now in zip(before.masters, self.masters, strict=True))
-
     def _role(self, master: MasterState) -> Target:
         if master is self.serving_leader:
             return Target.LEADER

@@ -3,11 +3,10 @@
 The usual wait is a median over time, not over calls, because a waiting client makes few calls.
 """
 
-from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 
-from chaos.measures.downtime import Wait, usual_ms
+from chaos.measures.downtime import usual_ms
 from chaos.measures.waits import Client, Excerpt
 
 MIN_SECONDS = 6.0  # the last third then begins after 4 s; a client can need 3 s to leave a silent master
@@ -28,12 +27,11 @@ class Recovery:
     before_ms: float | None
     last_third_ms: float | None
     fault_seconds: float
-    allowed_ms: float = 0.0  # a wait up to this is always within the limit
 
     @property
     def limit_ms(self) -> float:
         """The longest usual wait of a client that has recovered."""
-        return max(self.allowed_ms, FACTOR * (self.before_ms or 0) + MARGIN_MS)
+        return FACTOR * (self.before_ms or 0) + MARGIN_MS
 
     @property
     def outcome(self) -> Outcome:
@@ -42,23 +40,6 @@ class Recovery:
         is_usual = self.last_third_ms <= self.limit_ms
         is_answered = self.last_third_ms < 1000 * self.fault_seconds / 3  # an outage can begin before the fault
         return Outcome.RECOVERED if is_usual and is_answered else Outcome.NOT_RECOVERED
-
-    def holds_from_ns(self, waits: Iterable[Wait], since_ns: int) -> int:
-        """Return the earliest instant from which the usual wait is within the limit, up to any later end.
-
-        A median over time is within the limit if such waits fill at least half of that time. So the instant is where
-        the longer waits have their greatest lead. `since_ns`: when the fault began.
-        """
-        end_ns = last_third_ns(since_ns, self.fault_seconds)[1]
-        found_ns, at_ns = since_ns, since_ns
-        lead_ns, max_lead_ns = 0, 0
-        for wait in (wait for wait in waits if wait.ended_ns > since_ns):
-            filled_ns = min(wait.ended_ns, end_ns) - at_ns  # with the pause before it, as in `usual_ms`
-            at_ns += filled_ns
-            lead_ns += filled_ns if wait.or_until(end_ns).ms > self.limit_ms else -filled_ns
-            if lead_ns > max_lead_ns:
-                found_ns, max_lead_ns = at_ns, lead_ns
-        return found_ns
 
 
 def last_third_ns(since_ns: int, seconds: float) -> tuple[int, int]:

@@ -170,7 +170,7 @@ impl Timing {
     /// The least time between the beginnings of two rounds. Each round wakes threads on every member. If they run late,
     /// posts queue for the processor and not for the disk, and fewer and larger rounds are faster.
     pub(crate) fn gather_when_late(&self, owner_late: Duration) -> Duration {
-        (owner_late * 20).min(self.gather_most) // measured by `make bench-loopback BENCH="--only busy_posts"`
+        (owner_late * 20).min(self.gather_most)
     }
 
     /// A lag below this is never late (lag.rs). It covers the pauses that an operator allows with a raised timeout.
