@@ -4,7 +4,6 @@ The client library and the masters both need this, and neither imports the other
 """
 
 from collections.abc import Callable, Iterable
-from operator import attrgetter
 from typing import get_origin, get_type_hints
 
 from google.protobuf.message import Message
@@ -17,14 +16,17 @@ from tinysns.wire.v1 import sns_pb2
 
 def reader_of(kind: type[Write]) -> Callable[[Message], Write]:
     """Return a function that takes a write of this kind from any message with its fields, without validation."""
-
-    def repeated(name: str) -> Callable[[Message], object]:
-        return lambda message: tuple(getattr(message, name)[:])  # an iterator over the field is slower
-
-    hints = get_type_hints(kind)
-    getters = [repeated(name) if get_origin(hint) is tuple else attrgetter(name) for name, hint in hints.items()]
+    fields = [(name, get_origin(hint) is tuple) for name, hint in get_type_hints(kind).items()]
     create: Callable[..., Write] = kind
-    return lambda message: create(*[get(message) for get in getters])
+
+    def read(message: Message) -> Write:
+        values = []
+        for name, is_repeated in fields:
+            value = getattr(message, name)
+            values.append(tuple(value[:]) if is_repeated else value)  # an iterator over the field is slower
+        return create(*values)
+
+    return read
 
 
 _READERS = {row.field: reader_of(kind) for kind, row in KINDS.items()}

@@ -58,12 +58,13 @@ _LAST_FOLLOW = "SELECT since, until FROM follows WHERE user = ? AND target = ? O
 
 MAX_KEPT_DELETIONS = 10_000  # a timeline that resumes does not learn of older ones
 
-_POSTS = f"posts({POST_COLUMNS})"
 _POST_VALUES = f"({', '.join('?' * len(StoredPost._fields))})"
-_POSTS_PER_STATEMENT = 128
-# Without OR FAIL, SQLite copies each page that the statement changes to a temporary file, to be able to undo it.
-# A failed commit ends the process anyway.
-_INSERT_MANY = f"INSERT OR FAIL INTO {_POSTS} VALUES " + ", ".join([_POST_VALUES] * _POSTS_PER_STATEMENT)
+# By the number of posts. Without OR FAIL, SQLite copies each page that the statement changes to a temporary file, to be
+# able to undo it. A failed commit ends the process anyway.
+_INSERT_POSTS = {
+    count: f"INSERT OR FAIL INTO posts({POST_COLUMNS}) VALUES {', '.join([_POST_VALUES] * count)}"
+    for count in (128, 64, 32, 16, 8, 4, 2, 1)
+}
 
 
 class Database:
@@ -258,11 +259,11 @@ def _delete_posts(database: sqlite3.Connection, deleted: Sequence[tuple[int, str
 
 def _insert_posts(database: sqlite3.Connection, posts: Sequence[StoredPost]) -> None:
     """Insert posts, many with each statement, which costs a quarter less. json_each would damage texts with a NUL."""
-    whole = len(posts) - len(posts) % _POSTS_PER_STATEMENT
-    for first in range(0, whole, _POSTS_PER_STATEMENT):
-        rows = posts[first : first + _POSTS_PER_STATEMENT]
-        database.execute(_INSERT_MANY, tuple(chain.from_iterable(rows)))
-    database.executemany(f"INSERT INTO {_POSTS} VALUES {_POST_VALUES}", posts[whole:])
+    first = 0
+    for count, statement in _INSERT_POSTS.items():
+        while len(posts) - first >= count:
+            database.execute(statement, tuple(chain.from_iterable(posts[first : first + count])))
+            first += count
 
 
 def _write_tokens(database: sqlite3.Connection, tokens: Mapping[str, bytes]) -> None:
