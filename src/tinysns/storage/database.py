@@ -130,11 +130,14 @@ class Database:
     def commit(self, ledger: Ledger, changes: Changes, applied_index: int) -> None:
         """Write the changes of the ledger, and commit the transaction."""
         database = self.writer
-        database.executemany("INSERT INTO users(name, since) VALUES (?, ?)", changes.users)
-        database.executemany(
-            f"INSERT INTO follows(user, target, since, until) VALUES (?, ?, ?, {FOREVER})", changes.begun
-        )
-        database.executemany("UPDATE follows SET until = ? WHERE user = ? AND target = ? AND since = ?", changes.ended)
+        for statement, rows in (
+            ("INSERT INTO users(name, since) VALUES (?, ?)", changes.users),
+            (f"INSERT INTO follows(user, target, since, until) VALUES (?, ?, ?, {FOREVER})", changes.begun),
+            ("UPDATE follows SET until = ? WHERE user = ? AND target = ? AND since = ?", changes.ended),
+            ("DELETE FROM sessions WHERE session = ?", [(signed(session),) for session in changes.forgotten]),
+        ):
+            if rows:  # most transactions have only posts
+                database.executemany(statement, rows)
         _insert_posts(database, changes.posts)
         _delete_posts(database, changes.deleted)
         retention = ledger.retention
@@ -149,9 +152,6 @@ class Database:
                 for session in changes.sessions
                 for record in (sessions[session],)
             ],
-        )
-        database.executemany(
-            "DELETE FROM sessions WHERE session = ?", [(signed(session),) for session in changes.forgotten]
         )
         database.execute(
             "UPDATE meta SET applied_index = ?, forgotten_index = ?, swept_position = ?,"

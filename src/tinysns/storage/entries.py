@@ -64,7 +64,8 @@ def decode_entry(data: bytes) -> Decoded:
         entry = log_pb2.Entry.FromString(data)
     except DecodeError:
         return Decoded(0, [], unreadable=1)
-    read = [*map(read_command, entry.commands), *(_parse(item.command) for item in entry.items)]
+    # An iterator over a field is slower than a slice.
+    read = [*map(read_command, entry.commands[:]), *[_parse(item.command) for item in entry.items[:]]]
     commands = [item for item in read if isinstance(item, Command)]
     items = tuple(item for item in read if isinstance(item, Item)) if len(commands) < len(read) else ()
     return Decoded(entry.time_unix_ns, commands, len(read) - len(commands) - len(items), items)
