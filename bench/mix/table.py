@@ -36,7 +36,7 @@ def _waits(entry: Entry) -> str:
 def draw(results: Results, file: Path) -> None:
     figure = new_figure(6, 3)
     axes = figure.subplots()
-    lines = ("this version", results.measures, "router"), (results.commit[:8], results.theirs, "available")
+    lines = ("this version", results.measures, "router"), (results.commit[:8], results.theirs, "leader")
     for label, measures, colour in lines if results.theirs else lines[:1]:
         capacity = measures["capacity"].p50
         points = [(measures[f"{load}/offered"].p50, measures[f"{load}/answers"].p50) for load in [*LOADS][:-1]]

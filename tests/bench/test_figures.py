@@ -165,7 +165,7 @@ def test_finished_results_reach_the_page_and_the_readme(checkout: Path) -> None:
     assert_readme_agrees()
 
 
-@pytest.mark.parametrize("targets", [("available", "available"), ("available", "standby", "available")])
+@pytest.mark.parametrize("targets", [("leader", "leader"), ("leader", "standby", "leader")])
 @pytest.mark.usefixtures("empty_picture")
 def test_the_table_of_faults_refuses_a_row_of_one_sample(checkout: Path, targets: tuple[str, ...]) -> None:
     simulate(checkout, targets, kind="pause")
