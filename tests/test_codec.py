@@ -15,14 +15,26 @@ from tinysns.client.results import decode_batch
 from tinysns.codec import command_from_wire, command_to_wire, serialised_with_posts
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS, MAX_NAME_CHARACTERS, Refused
 from tinysns.domain.posts import StoredPost
-from tinysns.domain.writes import KINDS, Command, Deletion, Follow, Login, Post, Register, Unfollow, Write, check_write
+from tinysns.domain.writes import (
+    KINDS,
+    Command,
+    Deletion,
+    Follow,
+    Login,
+    Post,
+    Register,
+    SignUp,
+    Unfollow,
+    Write,
+    check_write,
+)
 from tinysns.rpc.server import MAX_RECEIVED_BYTES
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import sns_pb2
 
 NAMES = st.text(f"{string.ascii_letters}{string.digits}_.-", min_size=1, max_size=64)
 TEXTS = st.lists(st.text(st.characters(exclude_categories=("Cs",)), min_size=1), min_size=1, max_size=5).map(tuple)
-HASHES = st.just(b"") | st.binary(min_size=32, max_size=32)
+HASH = st.binary(min_size=32, max_size=32)
 NUMBERS = st.integers(1, (1 << 64) - 1)
 WRITES = st.one_of(
     st.builds(Deletion, NAMES, NUMBERS),
@@ -30,7 +42,9 @@ WRITES = st.one_of(
     st.builds(Follow, NAMES, NAMES),
     st.builds(Unfollow, NAMES, NAMES),
     st.builds(Post, NAMES, TEXTS),
-    st.builds(Register, NAMES, HASHES),
+    st.builds(Register, NAMES, HASH, st.just(False)),
+    st.builds(Register, NAMES, st.just(b""), st.just(True)),
+    st.builds(SignUp, NAMES, HASH),
 )
 # Name every field: for a named tuple, Hypothesis also draws those with a default, from all integers.
 COMMANDS = st.builds(
@@ -39,7 +53,7 @@ COMMANDS = st.builds(
     NUMBERS,
     WRITES,
     since=st.just(0) | NUMBERS,
-    proof=HASHES,
+    proof=st.just(b"") | HASH,
     keep_posts=st.just(0),
     key_session=st.just(0) | NUMBERS,
 )
@@ -71,7 +85,7 @@ def test_each_field_of_a_stored_post_reaches_the_library() -> None:
 @pytest.mark.parametrize("number", [(1 << 63) - 1, 1 << 63, (1 << 64) - 1])
 @pytest.mark.parametrize("kind", KINDS)
 def test_no_number_in_a_valid_write_stops_the_masters(kind: type[Write], number: int, tmp_path: Path) -> None:
-    values = {str: "ann", bytes: b"", int: number, tuple[str, ...]: ("text",)}
+    values = {str: "ann", bytes: bytes(32), bool: False, int: number, tuple[str, ...]: ("text",)}
     write = kind(*(values[hint] for hint in get_type_hints(kind).values()))
     with suppress(Refused), closing(StateMachine.create(tmp_path / "state", "test")) as state:
         check_write(write)
@@ -105,6 +119,12 @@ def test_a_client_cannot_set_how_many_posts_are_kept() -> None:
         (sns_pb2.Command(session=1, number=1, post=sns_pb2.Post(author="a")), "1 to 4096 posts"),
         (sns_pb2.Command(session=1, number=1, post=sns_pb2.Post(author="a", texts=[""])), "1 to 65536 bytes"),
         (sns_pb2.Command(session=1, number=1, register=sns_pb2.Register(user="a", token_sha256=b"x")), "32 bytes"),
+        (sns_pb2.Command(session=1, number=1, register=sns_pb2.Register(user="a")), "set `revoke`"),
+        (
+            sns_pb2.Command(session=1, number=1, register={"user": "a", "token_sha256": bytes(32), "revoke": True}),
+            "both",
+        ),
+        (sns_pb2.Command(session=1, number=1, sign_up={"user": "a"}), "32 bytes"),
     ],
 )
 def test_invalid_commands_are_refused_before_the_log(message: sns_pb2.Command, why: str) -> None:

@@ -140,7 +140,7 @@ def upgrade_and_roll_back(service: Service, load: Load, hosts: str, newer: Path)
     with load.undisturbed():
         play("playbooks/rollback.yml", "-i", hosts).succeeded()
     assert releases() == before
-    assert "level 5," in play("playbooks/finish_upgrade.yml", "-i", hosts).succeeded().prose
+    assert "level 6," in play("playbooks/finish_upgrade.yml", "-i", hosts).succeeded().prose
     assert service.on("h1", "sudo find /etc/tinysns -name previous.tar") == ""
 
 

@@ -54,6 +54,6 @@ def test_command_fields_change_only_with_the_level_or_the_format() -> None:
     kinds = [kind.name for kind in command.oneofs_by_name["write"].fields]
     beside = {field.name for field in command.fields} - set(kinds)
     # if this differs because a command has something new, add a level: see storage/entries.py
-    assert (int(link_format[1]), SCHEMA_VERSION, NEWEST) == (3, 3, 5)
+    assert (int(link_format[1]), SCHEMA_VERSION, NEWEST) == (3, 3, 6)
     assert kinds == ["login", "follow", "unfollow", "post", "register", "deletion", "keyed"]
     assert beside == {"session", "number", "since", "proof", "keep_posts", "by_operator"}

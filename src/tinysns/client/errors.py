@@ -25,6 +25,7 @@ class Reason(StrEnum):
     INVALID = "INVALID"  # a wrong argument, such as a post that is too long
     UNKNOWN_USER = "UNKNOWN_USER"
     DENIED = "DENIED"  # the name is registered, and the token is wrong or missing
+    NOT_REGISTERED = "NOT_REGISTERED"  # a token was verified for a name that has none
     NAME_TAKEN = "NAME_TAKEN"
     ALREADY_FOLLOWING = "ALREADY_FOLLOWING"
     NOT_FOLLOWING = "NOT_FOLLOWING"

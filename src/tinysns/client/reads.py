@@ -118,6 +118,14 @@ class Reads(Pages):
         require(check_name, user)
         return results.decode_listing(await self._read("a list", calls.list_users, sns_pb2.ListRequest(user=user)))
 
+    async def verify_token(self, user: str) -> bool:
+        """Return True if the token is that of `user`, or False if the name is not registered and there is no token.
+
+        Raise Definite with DENIED, NOT_REGISTERED or UNKNOWN_USER. This creates no user, so it suits a sign-in.
+        """
+        require(check_name, user)
+        return (await self._read("a token", calls.verify_token, sns_pb2.VerifyTokenRequest(user=user))).is_protected
+
     async def get_post(self, author: str, position: int) -> TimelinePost | None:
         """Return the post of `author` at this position, or None if there is none. This needs no token."""
         _check_number("position", position, 64)

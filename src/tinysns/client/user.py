@@ -29,7 +29,7 @@ class User:
         return await self._writes.call(Login(self.name))
 
     async def register(self, token: str, *, new: bool = False) -> Answer:
-        """Protect the name with this token, and send it with all later calls. An empty token frees the name.
+        """Protect the name with this token, and send it with all later calls.
 
         Use a random token, such as secrets.token_urlsafe(32), and store it first: a lost token cannot be recovered.
         Raise Refusal with DENIED if the name has another token, and ValueError for a token that cannot be sent.
@@ -38,6 +38,10 @@ class User:
         """
         self._reads_with(token)
         return await self._writes.register(self.name, token, new=new, new_token=token)
+
+    async def revoke(self) -> Answer:
+        """Let anyone use the name again. Raise Refusal with DENIED or UNKNOWN_USER."""
+        return await self._writes.revoke(self.name, new_token="")
 
     async def follow(self, target: str) -> Answer:
         """Raise Refusal with UNKNOWN_USER or ALREADY_FOLLOWING."""
@@ -73,6 +77,7 @@ class User:
         """
         return (await self._writes.call(Deletion(self.name, position))).outcome is Outcome.DONE
 
+    verify_token = for_user(_reads, Reads.verify_token)
     get_post = for_user(_reads, Reads.get_post)
     history = for_user(_reads, Reads.history)
     timeline_page = for_user(_reads, Reads.timeline_page)
@@ -108,6 +113,8 @@ class BlockingUser:
 
     login = blocking(_user, User.login)
     register = blocking(_user, User.register)
+    revoke = blocking(_user, User.revoke)
+    verify_token = blocking(_user, User.verify_token)
     follow = blocking(_user, User.follow)
     unfollow = blocking(_user, User.unfollow)
     post = blocking(_user, User.post)

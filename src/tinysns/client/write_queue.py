@@ -15,6 +15,7 @@ from tinysns.client.pipeline import PostPipeline
 from tinysns.client.waits import Waits
 from tinysns.domain.writes import SESSION_WINDOW, Answer, Login, Outcome, Register, Write, check_write, session_of_key
 from tinysns.rpc.bearer import check_token
+from tinysns.rpc.failures import name_taken
 from tinysns.runtime.tasks import Tasks
 from tinysns.runtime.time_limit import TimeLimit
 
@@ -72,9 +73,11 @@ class WriteQueue:
     async def register(self, user: str, token: str, *, new: bool, new_token: str | None) -> Answer:
         """`new_token`: that of later writes, once the name is registered; None: they keep their token."""
         check_token(token)
-        register = Register(user, sha256(token.encode()).digest() if token else b"")
-        if new and not token:
-            raise definite(Reason.INVALID, "a new name needs a token, such as secrets.token_urlsafe(32)")
+        if not token:
+            if new or not self.token:
+                raise definite(Reason.INVALID, "the token is empty; use one such as secrets.token_urlsafe(32)")
+            return await self.revoke(user, new_token=new_token)
+        register = Register(user, sha256(token.encode()).digest())
         item = self._item(Login(user), key=token) if new else self._item(register)
         item.new_token = new_token
         if not new:
@@ -82,8 +85,13 @@ class WriteQueue:
         item.second_write = register
         answer = await self._send(item)
         if answer.outcome is not Outcome.DONE:
-            raise Refusal(Outcome.WELCOME_BACK, f"the name {user!r} is taken; choose another one")
+            raise Refusal(Outcome.WELCOME_BACK, str(name_taken(user)))
         return answer
+
+    async def revoke(self, user: str, *, new_token: str | None) -> Answer:
+        item = self._item(Register(user, b"", revoke=True))
+        item.new_token = new_token
+        return _accepted(item.write, await self._send(item))
 
     async def post_all(self, author: str, texts: str | Iterable[str]) -> int:
         """Post the texts in batches. Only `submit` can write between them."""

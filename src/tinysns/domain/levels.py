@@ -21,7 +21,9 @@ ALL_NUMBERED = 5
 
 Masters accept these at any level, because no rule differs and every release that can run beside this one applies them.
 """
-NEWEST = ALL_NUMBERED
+WHOLE_DAY = 6
+"""Release 0.10.0: sessions and keys last a day, deletions are kept, and there are sign-ups and operators' tokens."""
+NEWEST = WHOLE_DAY
 
 
 class LevelTooLow(Refused):

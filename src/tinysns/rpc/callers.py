@@ -36,7 +36,7 @@ _TABLE = (
     (ANYBODY, "grpc.health.v1.Health", "Check Watch"),
     (ANYBODY, "grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo"),
     (ANYBODY, "tinysns.v1.Sns", " ".join(row.method for row in KINDS.values())),  # the ledger checks their tokens
-    (ANYBODY, "tinysns.v1.Sns", "Write Writes Timeline Timelines GetPosts GetUsers List"),
+    (ANYBODY, "tinysns.v1.Sns", "Write Writes Timeline Timelines GetPosts GetUsers List VerifyToken"),
     (ROUTER, "tinysns.v1.Sns", "HasTimeline"),
     (ANYBODY, "tinysns.v1.Router", "GetAvailable GetRoute Watch GetMasters"),
     (MASTER, "tinysns.v1.Router", "AddMaster DualPing"),

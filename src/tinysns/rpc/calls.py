@@ -38,6 +38,7 @@ timelines = _duplex("Sns/Timelines", sns_pb2.TimelineOrder, sns_pb2.TimelineNews
 post_page = _unary("Sns/GetPosts", sns_pb2.PostsRequest, sns_pb2.PostPage)
 user_page = _unary("Sns/GetUsers", sns_pb2.UsersRequest, sns_pb2.UserPage)
 list_users = _unary("Sns/List", sns_pb2.ListRequest, sns_pb2.ListReply)
+verify_token = _unary("Sns/VerifyToken", sns_pb2.VerifyTokenRequest, sns_pb2.VerifyTokenReply)
 delete_post = _unary("Sns/DeletePost", sns_pb2.DeletePostRequest, sns_pb2.DeletePostReply)
 has_timeline = _unary("Sns/HasTimeline", sns_pb2.HasTimelineRequest, sns_pb2.HasTimelineReply)
 route = _unary("Router/GetRoute", router_pb2.RouteRequest, router_pb2.Route)

@@ -12,7 +12,7 @@ from google.protobuf import any_pb2
 from google.rpc import error_details_pb2, status_pb2
 from grpc_status import rpc_status
 
-from tinysns.domain.writes import NO_SPACE_SENTENCE, Follow, Outcome, Unfollow, Write, user_of
+from tinysns.domain.writes import NO_SPACE_SENTENCE, Follow, Outcome, SignUp, Unfollow, Write, user_of
 
 DOMAIN = "tinysns"
 DEFINITE, INDEFINITE = "definite", "indefinite"
@@ -73,6 +73,10 @@ def denied(user: str) -> CallFailed:
     return CallFailed(grpc.StatusCode.PERMISSION_DENIED, "DENIED", sentence)
 
 
+def name_taken(user: str) -> CallFailed:
+    return CallFailed(grpc.StatusCode.ALREADY_EXISTS, "NAME_TAKEN", f"the name {user!r} is taken; choose another one")
+
+
 def rejection(write: Write, outcome: Outcome) -> CallFailed | None:
     """Return the error for this outcome of a write, or None if the outcome is no error."""
     user = user_of(write)
@@ -90,6 +94,8 @@ def rejection(write: Write, outcome: Outcome) -> CallFailed | None:
             sentence = f"{user!r} cannot unfollow {target!r}: every user follows itself"
         case Outcome.NO_SPACE:
             code, sentence = grpc.StatusCode.RESOURCE_EXHAUSTED, NO_SPACE_SENTENCE
+        case Outcome.WELCOME_BACK if isinstance(write, SignUp):
+            return name_taken(user)
         case Outcome.DENIED:
             return denied(user)
         case _:

@@ -22,6 +22,7 @@ class Method(StrEnum):
     POSTS_PAGE = auto()
     USERS_PAGE = auto()
     LIST = auto()
+    VERIFY_TOKEN = auto()
     HISTORY = auto()  # until its first message
     TIMELINE = auto()  # the same, for a live timeline
     WRITE = auto()  # each unary write, and each write of a stream

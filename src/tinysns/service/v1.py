@@ -21,7 +21,7 @@ from tinysns.rpc.server import Handlers
 from tinysns.runtime.limiter import Deadline
 from tinysns.service.call_limits import errors_answered, joined_if_fitting, time_limit
 from tinysns.service.reads import pages
-from tinysns.service.reads.admission import proof_of
+from tinysns.service.reads.admission import proof_of, verify
 from tinysns.service.reads.load import refusal
 from tinysns.service.reads.queries import in_pieces
 from tinysns.service.reads.query_runner import Lane
@@ -61,6 +61,7 @@ class SnsService:
             "List": call(self._read(Method.LIST, self.list)),
             "GetPosts": call(self._read(Method.POSTS_PAGE, partial(self.page, pages.of_posts))),
             "GetUsers": call(self._read(Method.USERS_PAGE, self.users)),
+            "VerifyToken": call(self._read(Method.VERIFY_TOKEN, self.verify_token)),
         }
         server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler(SERVICE, methods),))
         # gRPC has a queue of new calls for each registered method, so a flood of reads delays no other call there.
@@ -124,6 +125,14 @@ class SnsService:
         if raw == _HEALTH_CHECK and calls.OVERLOAD_REPORT in (context.invocation_metadata() or ()):
             self._counters.saturation.note_queued_reads()
         return await self.page(pages.of_users, raw, context)
+
+    async def verify_token(self, raw: bytes, context: Context) -> bytes:
+        user, proof = parse(sns_pb2.VerifyTokenRequest, raw).user, proof_of(context)
+        async with time_limit(context, self._hold_seconds):
+            await self._reads.barrier()
+        _, token = await self._reads.run_until(Deadline.after(context.time_remaining()), Lookups.token_of, user)
+        verify(user, token, proof)
+        return sns_pb2.VerifyTokenReply(is_protected=bool(token)).SerializeToString()
 
     async def has_timeline(self, raw: bytes, _: Context) -> bytes:
         user = parse(sns_pb2.HasTimelineRequest, raw).user

@@ -16,14 +16,14 @@ import asyncio
 from collections import deque
 from collections.abc import Sequence
 from itertools import zip_longest
-from typing import NamedTuple, cast
+from typing import NamedTuple, cast, get_args
 
 import grpc
 
 from tinysns.codec import command_from_wire
 from tinysns.domain.levels import LevelTooLow
 from tinysns.domain.names import Refused
-from tinysns.domain.writes import NO_SPACE_SENTENCE, SESSION_WINDOW, Answer, Outcome
+from tinysns.domain.writes import KINDS, NO_SPACE_SENTENCE, SESSION_WINDOW, Answer, OperatorWrite, Outcome
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
 from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
 from tinysns.rpc.failures import CallFailed
@@ -41,6 +41,7 @@ from tinysns.wire.v1 import sns_pb2
 MAX_STREAM_BYTES = 2 * 1024 * 1024
 MAX_SHARED_WRITES = 1024  # for `Writes`; the limit for `Write` is SESSION_WINDOW
 
+_OPERATOR_FIELDS = frozenset(KINDS[kind].field for kind in get_args(OperatorWrite))
 _DETAILS = {
     Outcome.INVALID: "the log entry had no room for this write; send it again",
     Outcome.NO_SPACE: NO_SPACE_SENTENCE,
@@ -73,6 +74,7 @@ class WriteStream:
         self._loop = asyncio.get_running_loop()
         self._session = 0  # of a stream that is not shared
         self._proof = proof_of(context)
+        self._is_operator = holder(context)[1] == OPERATOR
         self._waiting: deque[_Submitted] = deque()  # unanswered writes, in order of arrival
         self._size_bytes = 0  # of `_waiting`
         self._answered = asyncio.Event()
@@ -125,7 +127,7 @@ class WriteStream:
     async def _submit_all(self, raw: bytes) -> None:
         commands = self._parse_shared(raw) if self._shared else self._parse_single(raw)
         for command in commands:
-            command.by_operator = command.HasField("deletion") and holder(self._context)[1] == OPERATOR
+            command.by_operator = self._is_operator and command.WhichOneof("write") in _OPERATOR_FIELDS
             answer = self._submit(command)
             if answer.done() and isinstance(answer.exception(), LevelTooLow):
                 # Another master may have applied a rise of the level, and an earlier try of this write.

@@ -26,9 +26,11 @@ from tinysns.domain.writes import (
     Effect,
     Follow,
     Login,
+    OperatorWrite,
     Outcome,
     Post,
     Register,
+    SignUp,
     Unfollow,
     Write,
     user_of,
@@ -116,7 +118,7 @@ class Ledger:
                     position = position_at(entry_index, taken)
                     taken += size
                     outcome = Outcome.DENIED
-                    if self._may(command.write, proof) or (command.by_operator and isinstance(command.write, Deletion)):
+                    if self._may(command):
                         outcome = self._execute(command.write, position, time_unix_ns, changes)
                     is_limited = command.keep_posts or self.retention.limit_posts
                     if is_limited and outcome is Outcome.DONE and isinstance(command.write, Post):
@@ -167,13 +169,18 @@ class Ledger:
         changes.use(command.session)
         return answer
 
-    def _may(self, write: Write, proof: bytes) -> bool:
-        """Return whether this write may take effect with the token hash `proof`.
+    def _may(self, command: Command) -> bool:
+        """Return whether the sender of this command may make its write.
 
         Everyone may register a name again with its current token. So a client can repeat a call that got no answer.
         """
-        token = self.users[user_of(write)] or proof
-        return token == proof or (isinstance(write, Register) and token == write.token_sha256)
+        write = command.write
+        token = self.users[user_of(write)]
+        if not token or token == command.proof or isinstance(write, SignUp):
+            return True
+        if command.by_operator and isinstance(write, OperatorWrite if self.level >= levels.WHOLE_DAY else Deletion):
+            return True
+        return isinstance(write, Register) and token == write.token_sha256
 
     def _execute(self, write: Write, position: int, time_unix_ns: int, changes: Changes) -> Outcome:
         match write:
@@ -192,6 +199,10 @@ class Ledger:
             case Unfollow(user, target):
                 return self._unfollow(user, target, position, changes)
             case Register(user, token_sha256):
+                return self._register(user, token_sha256, position, changes)
+            case SignUp(user, token_sha256):
+                if user in self.users:
+                    return Outcome.DONE if self.users[user] == token_sha256 else Outcome.WELCOME_BACK
                 return self._register(user, token_sha256, position, changes)
             case Deletion():
                 return self._delete(write, entry_of(position), changes)
@@ -236,6 +247,8 @@ class Ledger:
 
     def _register(self, user: str, token_sha256: bytes, position: int, changes: Changes) -> Outcome:
         if user not in self.users:
+            if not token_sha256 and self.level >= levels.WHOLE_DAY:
+                return Outcome.UNKNOWN_USER
             self._add_user(user, position, changes)
         self.users[user] = changes.tokens[user] = token_sha256
         return Outcome.DONE

@@ -59,6 +59,14 @@ def check_token(user: str, token: bytes | None, proof: bytes) -> None:
         raise denied(user)
 
 
+def verify(user: str, token: bytes | None, proof: bytes) -> None:
+    """As `check_token`, but reject any token for a name that is not registered, so that a sign-in fails closed."""
+    check_token(user, token, proof)
+    if proof and not token:
+        sentence = f"the name {user!r} is not registered, so no token proves who owns it; register it first"
+        raise CallFailed(grpc.StatusCode.PERMISSION_DENIED, "NOT_REGISTERED", sentence)
+
+
 def check_cursor(cursor: int, applied_index: int) -> None:
     """Raise CallFailed if the cursor is ahead of the log.
 

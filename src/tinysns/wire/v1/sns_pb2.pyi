@@ -50,7 +50,7 @@ class LoginReply(_message.Message):
     is_new: bool
     def __init__(self, is_new: _Optional[bool] = ...) -> None: ...
 
-class RegisterRequest(_message.Message):
+class SignUpRequest(_message.Message):
     __slots__ = ("user", "token_sha256", "key")
     USER_FIELD_NUMBER: _ClassVar[int]
     TOKEN_SHA256_FIELD_NUMBER: _ClassVar[int]
@@ -59,6 +59,36 @@ class RegisterRequest(_message.Message):
     token_sha256: bytes
     key: str
     def __init__(self, user: _Optional[str] = ..., token_sha256: _Optional[bytes] = ..., key: _Optional[str] = ...) -> None: ...
+
+class SignUpReply(_message.Message):
+    __slots__ = ("is_protected",)
+    IS_PROTECTED_FIELD_NUMBER: _ClassVar[int]
+    is_protected: bool
+    def __init__(self, is_protected: _Optional[bool] = ...) -> None: ...
+
+class VerifyTokenRequest(_message.Message):
+    __slots__ = ("user",)
+    USER_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    def __init__(self, user: _Optional[str] = ...) -> None: ...
+
+class VerifyTokenReply(_message.Message):
+    __slots__ = ("is_protected",)
+    IS_PROTECTED_FIELD_NUMBER: _ClassVar[int]
+    is_protected: bool
+    def __init__(self, is_protected: _Optional[bool] = ...) -> None: ...
+
+class RegisterRequest(_message.Message):
+    __slots__ = ("user", "token_sha256", "key", "revoke")
+    USER_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_SHA256_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    REVOKE_FIELD_NUMBER: _ClassVar[int]
+    user: str
+    token_sha256: bytes
+    key: str
+    revoke: bool
+    def __init__(self, user: _Optional[str] = ..., token_sha256: _Optional[bytes] = ..., key: _Optional[str] = ..., revoke: _Optional[bool] = ...) -> None: ...
 
 class RegisterReply(_message.Message):
     __slots__ = ()
@@ -113,7 +143,7 @@ class CreatePostReply(_message.Message):
     def __init__(self, position: _Optional[int] = ...) -> None: ...
 
 class Command(_message.Message):
-    __slots__ = ("session", "number", "login", "follow", "unfollow", "post", "register", "deletion", "keyed", "since", "proof", "keep_posts", "by_operator")
+    __slots__ = ("session", "number", "login", "follow", "unfollow", "post", "register", "deletion", "sign_up", "keyed", "since", "proof", "keep_posts", "by_operator")
     SESSION_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     LOGIN_FIELD_NUMBER: _ClassVar[int]
@@ -122,6 +152,7 @@ class Command(_message.Message):
     POST_FIELD_NUMBER: _ClassVar[int]
     REGISTER_FIELD_NUMBER: _ClassVar[int]
     DELETION_FIELD_NUMBER: _ClassVar[int]
+    SIGN_UP_FIELD_NUMBER: _ClassVar[int]
     KEYED_FIELD_NUMBER: _ClassVar[int]
     SINCE_FIELD_NUMBER: _ClassVar[int]
     PROOF_FIELD_NUMBER: _ClassVar[int]
@@ -135,12 +166,13 @@ class Command(_message.Message):
     post: Post
     register: Register
     deletion: DeletePostRequest
+    sign_up: SignUpRequest
     keyed: Command
     since: int
     proof: bytes
     keep_posts: int
     by_operator: bool
-    def __init__(self, session: _Optional[int] = ..., number: _Optional[int] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., follow: _Optional[_Union[Follow, _Mapping]] = ..., unfollow: _Optional[_Union[Unfollow, _Mapping]] = ..., post: _Optional[_Union[Post, _Mapping]] = ..., register: _Optional[_Union[Register, _Mapping]] = ..., deletion: _Optional[_Union[DeletePostRequest, _Mapping]] = ..., keyed: _Optional[_Union[Command, _Mapping]] = ..., since: _Optional[int] = ..., proof: _Optional[bytes] = ..., keep_posts: _Optional[int] = ..., by_operator: _Optional[bool] = ...) -> None: ...
+    def __init__(self, session: _Optional[int] = ..., number: _Optional[int] = ..., login: _Optional[_Union[Login, _Mapping]] = ..., follow: _Optional[_Union[Follow, _Mapping]] = ..., unfollow: _Optional[_Union[Unfollow, _Mapping]] = ..., post: _Optional[_Union[Post, _Mapping]] = ..., register: _Optional[_Union[Register, _Mapping]] = ..., deletion: _Optional[_Union[DeletePostRequest, _Mapping]] = ..., sign_up: _Optional[_Union[SignUpRequest, _Mapping]] = ..., keyed: _Optional[_Union[Command, _Mapping]] = ..., since: _Optional[int] = ..., proof: _Optional[bytes] = ..., keep_posts: _Optional[int] = ..., by_operator: _Optional[bool] = ...) -> None: ...
 
 class Commands(_message.Message):
     __slots__ = ("commands", "with_tokens", "tokens")
@@ -183,12 +215,14 @@ class Post(_message.Message):
     def __init__(self, author: _Optional[str] = ..., texts: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Register(_message.Message):
-    __slots__ = ("user", "token_sha256")
+    __slots__ = ("user", "token_sha256", "revoke")
     USER_FIELD_NUMBER: _ClassVar[int]
     TOKEN_SHA256_FIELD_NUMBER: _ClassVar[int]
+    REVOKE_FIELD_NUMBER: _ClassVar[int]
     user: str
     token_sha256: bytes
-    def __init__(self, user: _Optional[str] = ..., token_sha256: _Optional[bytes] = ...) -> None: ...
+    revoke: bool
+    def __init__(self, user: _Optional[str] = ..., token_sha256: _Optional[bytes] = ..., revoke: _Optional[bool] = ...) -> None: ...
 
 class Answer(_message.Message):
     __slots__ = ("number", "outcome", "position", "expected", "detail", "level")

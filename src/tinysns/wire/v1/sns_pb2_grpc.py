@@ -44,6 +44,16 @@ class SnsStub:
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginRequest.SerializeToString,
                 response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginReply.FromString,
                 _registered_method=True)
+        self.SignUp = channel.unary_unary(
+                '/tinysns.v1.Sns/SignUp',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.SignUpRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.SignUpReply.FromString,
+                _registered_method=True)
+        self.VerifyToken = channel.unary_unary(
+                '/tinysns.v1.Sns/VerifyToken',
+                request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.VerifyTokenRequest.SerializeToString,
+                response_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.VerifyTokenReply.FromString,
+                _registered_method=True)
         self.Register = channel.unary_unary(
                 '/tinysns.v1.Sns/Register',
                 request_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.RegisterRequest.SerializeToString,
@@ -126,8 +136,25 @@ class SnsServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def SignUp(self, request, context):
+        """Creates a user and reserves its name for callers with a token, in one step. Fails with ALREADY_EXISTS, NAME_TAKEN,
+        if the user exists, unless it has this very token.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def VerifyToken(self, request, context):
+        """Succeeds if the call has the user's token, or if the name is not registered and the call has no token. Otherwise,
+        fails with PERMISSION_DENIED, or with NOT_FOUND, UNKNOWN_USER. Linearizable, and creates no user.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Register(self, request, context):
-        """Reserves a name for callers with a token, and creates its user if needed. To change the token, send the old one.
+        """Reserves a name for callers with a token, and creates its user if needed. An existing name that is not registered
+        keeps its posts and follows. To change or revoke the token, send the old one, or have an operator's certificate.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -250,6 +277,16 @@ def add_SnsServicer_to_server(servicer, server):
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginRequest.FromString,
                     response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginReply.SerializeToString,
             ),
+            'SignUp': grpc.unary_unary_rpc_method_handler(
+                    servicer.SignUp,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.SignUpRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.SignUpReply.SerializeToString,
+            ),
+            'VerifyToken': grpc.unary_unary_rpc_method_handler(
+                    servicer.VerifyToken,
+                    request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.VerifyTokenRequest.FromString,
+                    response_serializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.VerifyTokenReply.SerializeToString,
+            ),
             'Register': grpc.unary_unary_rpc_method_handler(
                     servicer.Register,
                     request_deserializer=tinysns_dot_wire_dot_v1_dot_sns__pb2.RegisterRequest.FromString,
@@ -348,6 +385,60 @@ class Sns:
             '/tinysns.v1.Sns/Login',
             tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginRequest.SerializeToString,
             tinysns_dot_wire_dot_v1_dot_sns__pb2.LoginReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def SignUp(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/SignUp',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.SignUpRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.SignUpReply.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def VerifyToken(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/tinysns.v1.Sns/VerifyToken',
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.VerifyTokenRequest.SerializeToString,
+            tinysns_dot_wire_dot_v1_dot_sns__pb2.VerifyTokenReply.FromString,
             options,
             channel_credentials,
             insecure,
