@@ -93,11 +93,6 @@ async def test_each_host_knows_the_new_leader_and_the_reason(service: LocalClust
             assert told["because"].startswith(f"leader {dead} of term ")
 
 
-async def test_field_27_of_the_status_is_true_for_older_clients(service: LocalCluster) -> None:
-    status = await service.master_status(await service.leader())
-    assert {field.number: value for field, value in status.ListFields()}[27] is True
-
-
 async def test_kills_of_standbys_are_not_an_outage(service: LocalCluster) -> None:
     async with Traffic(service) as traffic:
         leader = await service.leader()

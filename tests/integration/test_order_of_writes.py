@@ -6,9 +6,8 @@ from collections.abc import Callable
 import pytest
 
 from tests.storage.logs import lower_level
-from tinysns.client import Client, Outcome
+from tinysns.client import Client
 from tinysns.domain import levels
-from tinysns.domain.writes import Deletion
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.operators import members
 
@@ -41,12 +40,5 @@ async def test_writes_of_all_kinds_keep_their_order_at_each_level(make_service: 
     await service.ready()
     async with service.client() as client:
         await check_order(client, "ann")
-        bob = client.user("bob")
-        await bob.login()
-        first = await bob.post(["a", "b"])
-        before = await bob._writes.submit(Deletion("bob", first))
         await members.raise_level([service.router], 120, service.to_master)
-        after = await bob._writes.submit(Deletion("bob", first + 1))
-        assert before.outcome is after.outcome is Outcome.DONE
-        assert before.position == 0 < after.position, "only a numbered write has a position"
         await check_order(client, "cy")

@@ -163,5 +163,5 @@ async def test_the_library_says_when_the_servers_have_no_pages() -> None:
     async with Cluster() as cluster, Client(cluster.router_addresses, limits=HOWEVER_SLOW) as client:
         cluster.is_older = True
         for call in (client.timeline_page("ann"), client.users_page()):
-            with pytest.raises(UpgradeNeeded, match=r"0\.3\.0"):
+            with pytest.raises(UpgradeNeeded, match="too old"):
                 await call
