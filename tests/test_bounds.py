@@ -7,6 +7,7 @@ from tinysns.domain import names, writes
 from tinysns.rpc import channels, raw, server
 from tinysns.rpc.server import MAX_CONNECTIONS
 from tinysns.service.timelines import feed
+from tinysns.storage import ticks
 
 ROOT = Path(__file__).parents[1]
 
@@ -20,8 +21,7 @@ def test_the_limits_of_clients_have_the_values_of_the_code() -> None:
         "their size together": f"{names.MAX_BATCH_BYTES >> 10:,} KiB",
         "commands in one message of `Writes`": f"{channels.MAX_MESSAGE_COMMANDS}",
         "unacknowledged writes of a session": f"{writes.SESSION_WINDOW}",
-        "sessions, before the least recently used one expires": f"{writes.MAX_SESSIONS:,}",
-        "log entries after which an unused session expires": f"{writes.SESSION_LIFETIME_ENTRIES:,}",
+        "time for which a key or an unused session is kept": f"{ticks.KEPT_TICKS * ticks.TICK_SECONDS // 3600:g} h",
         "open calls on a port": f"{server.MAX_CALLS:,}",
         "timelines on a master": f"{feed.MAX_TIMELINES:,}",
         "timelines on a stream": f"{feed.MAX_STREAM_TIMELINES:,}",

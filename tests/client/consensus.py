@@ -3,7 +3,7 @@
 import asyncio
 import random
 from collections.abc import Sequence
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from typing import TYPE_CHECKING
 from unittest import mock
@@ -11,11 +11,13 @@ from unittest import mock
 from tests.client.model import Model
 from tests.service.support import LocalSubmitter, Log
 from tests.storage.logs import Entry, item_entry
+from tinysns.domain import levels
 from tinysns.domain.names import Refused
 from tinysns.domain.writes import PROBE, Answer, Command, Deletion, Effect
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.rpc.call_id import random_session
 from tinysns.runtime.tasks import Tasks
+from tinysns.storage.ticks import Tick, Ticks
 
 if TYPE_CHECKING:
     from tests.client.masters import Master
@@ -27,12 +29,14 @@ LATE_SECONDS = 0.05
 class CheckedLog(Log):
     """The model applies each entry at once. Every master must later give the same answers."""
 
-    def __init__(self, rng: random.Random) -> None:
+    def __init__(self, rng: random.Random, level: int) -> None:
         super().__init__(rng)
-        self.model = Model()
+        self.model = Model(level)
+        self.clock_ns = 1  # of the leader
         self.commands: list[Command] = []
         self.answers: dict[int, list[Answer]] = {}  # of the model, by log index
-        self.max_sessions: dict[int, int] = {}  # for the entries at which the session table overflows
+        self.expiries: dict[int, AbstractContextManager] = {}  # each makes sessions expire with the entry at its index
+        self._ticks = 0
 
     def commit(self, *commands: Command) -> None:
         super().commit(*commands)
@@ -40,18 +44,29 @@ class CheckedLog(Log):
         self.answers[self.last_index] = self.model.apply(*commands)
 
     def _time_unix_ns(self) -> int:
-        return 1
+        return self.clock_ns
 
     def commit_item(self, deletion: Deletion) -> None:
         self._add(item_entry(self.last_index + 1, deletion))
         self.answers[self.last_index] = self.model.apply()
         self.model.delete(deletion)
 
+    def pass_minutes(self, count: int) -> None:
+        """The model forgets nothing here, so a run must stay within a day."""
+        numbers, self._ticks = range(self._ticks + 1, self._ticks + count + 1), self._ticks + count
+        self._add((self.last_index + 1, b"".join(item_entry(0, Tick(number))[1] for number in numbers)))
+        self.answers[self.last_index] = self.model.apply()
+
     def forget_sessions(self, *, long_ago: bool = False) -> None:
-        """Let the session table overflow. `long_ago`: so that nobody knows what has become of a write in flight."""
+        """Let all sessions expire. `long_ago`: so that nobody knows what has become of a write in flight."""
         self.commit(Command(random_session(), 1, PROBE, since=self.last_index + 1))
-        self.max_sessions[self.last_index] = 0 if long_ago else 1
         self.model.forget_sessions(self.last_index + long_ago)
+        if self.model.level < levels.WHOLE_DAY:
+            self.expiries[self.last_index] = mock.patch("tinysns.storage.session_limit.MAX_SESSIONS", int(not long_ago))
+            return
+        self.pass_minutes(1)
+        add, index = Ticks.add, self.model.forgotten_index
+        self.expiries[self.last_index] = mock.patch.object(Ticks, "add", lambda *all_of: add(*all_of) or index)
 
 
 class Submitter(LocalSubmitter):
@@ -112,8 +127,7 @@ class Submitter(LocalSubmitter):
         await self._master.has_quorum.wait()
         effects = list[Effect]()
         for index, data in entries:
-            most = self._log.max_sessions.get(index)
-            with nullcontext() if most is None else mock.patch("tinysns.storage.sessions.MAX_SESSIONS", most):
+            with self._log.expiries.get(index, nullcontext()):
                 new = self._state.apply([(index, data)], index, commit=False)
             assert [effect.answer for effect in new] == self._log.answers[index], f"the model differs from {new}"
             effects += map(self._as_told, new)

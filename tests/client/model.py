@@ -3,6 +3,7 @@
 from bisect import bisect
 from dataclasses import dataclass, field
 
+from tinysns.domain.levels import WHOLE_DAY
 from tinysns.domain.positions import entry_of, position_at
 from tinysns.domain.writes import (
     SESSION_WINDOW,
@@ -30,14 +31,14 @@ class _Session:
 
 
 class Model:
-    def __init__(self) -> None:
-        self.index = 0
+    def __init__(self, level: int) -> None:
+        self.level, self.index = level, 0
         self.users: dict[str, bytes] = {}  # with the hashes of their tokens
         self.follows: dict[tuple[str, str], list[list[int]]] = {}  # intervals of positions, [since, until)
         self.posts: list[sns_pb2.TimelinePost] = []  # also the deleted ones
         self.deleted = set[int]()
         self.sessions: dict[int, _Session] = {}
-        self._forgotten_index = 0
+        self.forgotten_index = 0
         self._position = 0  # the next free one
 
     def apply(self, *commands: Command) -> list[Answer]:
@@ -48,7 +49,7 @@ class Model:
 
     def forget_sessions(self, before_index: int) -> None:
         for name in [name for name, session in self.sessions.items() if session.used_index < before_index]:
-            self._forgotten_index = max(self._forgotten_index, self.sessions.pop(name).used_index)
+            self.forgotten_index = max(self.forgotten_index, self.sessions.pop(name).used_index)
 
     def _answer(self, command: Command) -> Answer:
         if answer := self._recall(command):
@@ -65,13 +66,17 @@ class Model:
     def _recall(self, command: Command) -> Answer | None:
         """Return None for the next write of its session."""
         if (session := self.sessions.get(command.session)) is None:
-            is_known = command.since >= self._forgotten_index
+            is_known = command.since >= self.forgotten_index
             if command.number == 1 and (is_known or not command.since):
                 return None
             return Answer(Outcome.SESSION_EXPIRED, position_at(self.index, 0), int(is_known))
         last = len(session.answers)
         if session.owner != command.proof:
-            return Answer(Outcome.DENIED)
+            if self.level < WHOLE_DAY or (last, command.number) != (1, 1) or not self._may(command):
+                return Answer(Outcome.DENIED)
+            if session.answers[0].outcome is Outcome.DENIED:
+                del self.sessions[command.session]
+                return None
         if command.number <= last - SESSION_WINDOW:
             return Answer(Outcome.SESSION_EXPIRED)
         if command.number <= last:
@@ -83,10 +88,14 @@ class Model:
         session.answers.append(answer)
         session.used_index = self.index
 
+    def _may(self, command: Command) -> bool:
+        token = self.users.get(user_of(command.write))
+        return not token or token in (command.proof, getattr(command.write, "token_sha256", None))
+
     def _execute(self, command: Command) -> Outcome:
         write, user = command.write, user_of(command.write)
         token = self.users.get(user)
-        if token and token not in (command.proof, getattr(write, "token_sha256", None)):
+        if not self._may(command):
             return Outcome.DENIED
         match write:
             case Login():

@@ -164,7 +164,7 @@ async def test_no_post_after_a_refused_one_is_stored(service: Service, shared: P
     assert shared.held_bytes == 0
 
 
-async def test_posts_continue_after_one_with_an_unknown_outcome(
+async def test_an_unknown_outcome_is_raised_once_the_held_posts_are_stored(
     service: Service, shared: PostPool, caplog: pytest.LogCaptureFixture
 ) -> None:
     service.error = CallFailed(denied("ann").code, "GONE", "the session is forgotten", definite=False)
@@ -172,7 +172,8 @@ async def test_posts_continue_after_one_with_an_unknown_outcome(
     for text in ("1", "2"):
         await typing(posts, text)
     service.answers.set()
-    await posts.stored()
+    with pytest.raises(CallFailed, match="forgotten"):
+        await posts.stored()
     assert service.stored == ["2"]
     assert "1 posts of ann may be missing: the session is forgotten" in caplog.text
 

@@ -270,14 +270,14 @@ async def test_a_post_that_only_masters_refuse_ends_the_stream_with_their_messag
         assert await ann.call.details() == "that text is not wanted here"
 
 
-async def test_an_answer_of_a_newer_release_ends_neither_the_router_nor_the_stream(
-    cluster: Cluster, client: CourseClient
-) -> None:
+async def test_an_answer_of_a_newer_release_ends_only_its_stream(cluster: Cluster, client: CourseClient) -> None:
     cluster.newer_text = "new\n"
     async with client.timeline("ann") as ann:
-        for text in ("a\n", "new\n", "b\n"):
-            await ann.say(text)
-            await until(lambda text=text: cluster.posted[-1:] == [text])
+        await ann.say("new\n")
+        assert await fails(ann.call, "UNAVAILABLE", "newer release") == ("NO_MASTER", False)
+    async with client.timeline("ann") as ann:
+        await ann.say("next\n")
+        await until(lambda: cluster.posted == ["new\n", "next\n"])
 
 
 @pytest.mark.seconds
@@ -398,6 +398,21 @@ async def test_an_expired_session_loses_no_post(cluster: Cluster, client: Course
             cluster.faults = {}
             await until(lambda n=n: len(cluster.posted) == n + 1)
     assert cluster.posted == [f"{n}\n" for n in range(6)]
+
+
+@impatient
+async def test_a_post_with_an_unknown_outcome_ends_the_stream_with_an_error(
+    cluster: Cluster, router: Router, client: CourseClient
+) -> None:
+    async with client.timeline("ann") as ann:
+        await ann.say("stored\n")
+        await until(lambda: cluster.posted and not router.gateway.streams._pool.writers)
+        cluster.faults = {"refuse": 1.0}
+        await ann.say("in doubt\n")
+        await until(lambda: cluster.refused)
+        cluster.log.forget_sessions(long_ago=True)
+        cluster.faults = {}
+        assert await fails(ann.call, "UNAVAILABLE", "may have taken effect") == ("NO_MASTER", False)
 
 
 async def test_the_timelines_of_a_lost_master_spread_over_the_others(

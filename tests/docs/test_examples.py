@@ -18,7 +18,7 @@ from tests.docs.pages import ROOT, blocks
 from tests.integration.forgiving_slave import FORGIVING
 from tinysns.local.local_cluster import LocalCluster
 
-(RECIPE,) = blocks("docs/grpc.md", ("python",))
+RECIPE, ACCOUNTS = blocks("docs/grpc.md", ("python",))
 BUILD_AND_RUN = {
     "javascript": ("npm ci --silent", "node client.js"),
     "cpp": ("make --silent", "../../build/examples/client"),

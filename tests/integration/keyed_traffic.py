@@ -60,7 +60,8 @@ class KeyedTraffic:
 
     async def run(self) -> None:
         await self._author.login()
-        await self._author.register(self._token)
+        if self._token:
+            await self._author.register(self._token)
         await self._follower.login()
         await self._follower.follow(self._author.name)
         async with asyncio.TaskGroup() as tasks, self._follower.timeline(deletions=True) as timeline:

@@ -16,11 +16,12 @@ from tests.integration.methods import certified
 from tests.integration.options import QUICK_ELECTIONS
 from tests.integration.stub_traffic import new_key, stub_traffic
 from tests.service.support import fails
+from tinysns.client import Definite
 from tinysns.domain.names import MAX_BATCH_BYTES
-from tinysns.domain.writes import MAX_SESSIONS
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.rpc.bearer import bearer
 from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
+from tinysns.storage.session_limit import MAX_SESSIONS
 from tinysns.wire.v1 import sns_pb2
 from tinysns.wire.v1.sns_pb2_grpc import SnsStub
 
@@ -109,8 +110,38 @@ async def test_a_registered_name_writes_and_deletes_only_with_its_token(service:
         assert (await sns.GetPosts(sns_pb2.PostsRequest(author=ann))).posts == []
 
 
-async def use_up_the_session_table(master: str, user: str) -> None:
-    """Leave what as many unary calls leave, in a fraction of their time."""
+async def test_sign_up_verification_and_revoking_fail_closed(service: LocalCluster, tag: str) -> None:
+    ann, token = f"{tag}ann", bearer("secret")
+    async with channel_to(service.client_masters.values(), service.ca) as channel:
+        sns = SnsStub(channel)
+
+        def verify(metadata=()):
+            return sns.VerifyToken(sns_pb2.VerifyTokenRequest(user=ann), metadata=metadata)
+
+        def sign_up(secret: bytes):
+            return sns.SignUp(sns_pb2.SignUpRequest(user=ann, token_sha256=sha256(secret).digest(), key=new_key()))
+
+        def register(**fields):
+            return sns.Register(sns_pb2.RegisterRequest(user=ann, key=new_key(), **fields), metadata=token)
+
+        assert await fails(verify(token), "NOT_FOUND") == ("UNKNOWN_USER", True)
+        assert [(await sign_up(b"secret")).is_protected for _ in range(2)] == [True, True]
+        assert await fails(sign_up(b"another"), "ALREADY_EXISTS") == ("NAME_TAKEN", True)
+        assert await fails(register(), "INVALID_ARGUMENT", "`revoke`") == ("REFUSED", True)
+        assert (await verify(token)).is_protected
+        for wrong in ((), bearer("another")):
+            assert await fails(verify(wrong), "PERMISSION_DENIED") == ("DENIED", True)
+        await register(revoke=True)
+        assert not (await verify()).is_protected
+        assert await fails(verify(token), "PERMISSION_DENIED") == ("NOT_REGISTERED", True)
+        assert await fails(sign_up(b"secret"), "ALREADY_EXISTS") == ("NAME_TAKEN", True)
+    async with service.client() as client:
+        with pytest.raises(Definite, match="the token is empty"):
+            await client.user(ann).register("")
+
+
+async def flood_with_keys(master: str, user: str) -> None:
+    """Begin more sessions than level 5 keeps."""
     async with grpc.aio.insecure_channel(master) as channel:
         stream = SnsStub(channel).Writes()
         for _ in range(MAX_SESSIONS // MAX_MESSAGE_COMMANDS + 2):
@@ -149,10 +180,12 @@ async def test_library_and_course_clients_outlast_a_flood_of_keys_and_a_kill(
                 assert found == [("ann", text), ("student0", text), ("student1", text)]
 
             await post_once_each("before")
-            await use_up_the_session_table(service.masters[leader], "bob")
+            position = await bob.post("once", key="old")
+            await flood_with_keys(service.masters[leader], "bob")
             os.kill(service.master_pid(leader), signal.SIGSTOP)  # the first attempts are lost
             asyncio.get_running_loop().call_later(0.1, service.kill_master, leader)
             await post_once_each("after")
             await post_once_each("last")
+            assert await client.user("bob").post("once", key="old") == position
     for student in students:
         await student.close()

@@ -235,3 +235,11 @@ async def test_keys_and_deletions_take_effect_once_through_upgrade_and_rollback(
             await asyncio.gather(*map(one.check_master, service.client_masters.values()))
     await digests_agree(service)
     assert await hosts.levels() == {levels.NEWEST}
+
+    service.stop_slave("h3")
+    hosts.restart("h3", PREVIOUS)
+
+    async def refuses_the_data() -> bool:
+        return f"the state has schema version {levels.NEWEST}" in (service.folder / "h3.log").read_text()
+
+    await until(refuses_the_data, "the previous release refuses to start")

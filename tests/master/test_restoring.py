@@ -15,11 +15,11 @@ import raftnode
 
 from tests.master.test_founding import Interrupted, settings
 from tests.router.support import free_address
-from tests.storage.logs import entry, lose_first_page, lower_level
+from tests.storage.logs import DAY_TICKS, EXPIRY_TICKS, entry, lose_first_page, lower_level, ticks
 from tinysns.cli import host_backup
 from tinysns.domain import levels
 from tinysns.domain.positions import end_of, index_after_restore
-from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES, Command, Follow, Login, Post
+from tinysns.domain.writes import Command, Follow, Login, Post
 from tinysns.master import founding, restoring
 from tinysns.master.member_data import ROLLED_BACK
 from tinysns.master.restoring import host_data
@@ -30,6 +30,7 @@ from tinysns.storage.backups import Contents
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.retention import Expiry
 from tinysns.storage.schema import StateError
+from tinysns.storage.session_limit import LIFETIME_ENTRIES
 from tinysns.storage.state import StateMachine
 
 OLD, NEW = "old-cluster", "new-cluster"
@@ -111,20 +112,32 @@ def test_positions_stay_exact_as_json_numbers_through_a_hundred_restores() -> No
     assert end_of(index) < 2**53
 
 
-@pytest.mark.parametrize(("entries_left", "is_kept"), [(1, True), (0, False)])
-def test_a_key_keeps_its_age_in_a_restore(tmp_path: Path, entries_left: int, is_kept: bool) -> None:
-    def post(folder: Path, cluster_id: str, session: int, idle_entries: int) -> int:
-        with closing(StateMachine.open(folder / "state", cluster_id)) as state:
-            index = state.applied_index + 1
-            keyed = Command(session, 1, Post("ann", ("once",)), since=index - 1, key_session=99)
-            (effect,) = state.apply([entry(index, keyed)], index + idle_entries)
-            return effect.answer.position
+@pytest.mark.parametrize(
+    ("level", "age", "is_kept"),
+    [
+        (levels.NEWEST, DAY_TICKS, True),
+        (levels.NEWEST, EXPIRY_TICKS - 1, False),
+        (levels.ALL_NUMBERED, LIFETIME_ENTRIES, True),
+        (levels.ALL_NUMBERED, LIFETIME_ENTRIES + 1, False),
+    ],
+)
+def test_a_key_keeps_its_age_in_a_restore(tmp_path: Path, level: int, age: int, is_kept: bool) -> None:
+    def post(state: StateMachine, session: int, idle_entries: int = 0) -> int:
+        index = state.applied_index + 1
+        keyed = Command(session, 1, Post("ann", ("once",)), since=index - 1, key_session=99)
+        return state.apply([entry(index, keyed)], index + idle_entries)[0].answer.position
 
     old, new = host_with_posts(tmp_path / "old"), settings(tmp_path)
-    first = post(old.data, OLD, 8, SESSION_LIFETIME_ENTRIES - entries_left)
+    lower_level(old.data / "state", level)
+    with closing(StateMachine.open(old.data / "state", OLD)) as state:
+        first = post(state, 8, 0 if level == levels.NEWEST else age)
+        if level == levels.NEWEST:
+            ticks(state, age)
     backups.make(old.data / "state", tmp_path / "backup.db", 0, 0.0)
     restore(new, tmp_path / "backup.db")
-    again = post(new.data, NEW, 9, 0)
+    with closing(StateMachine.open(new.data / "state", NEW)) as state:
+        ticks(state, 1)
+        again = post(state, 9)
     assert again == first if is_kept else again > end_of(BEGIN)
 
 

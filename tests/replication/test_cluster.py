@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import re
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -177,12 +178,11 @@ async def test_the_largest_batch_is_accepted_and_a_larger_one_is_refused_at_once
         assert (await leader.write(7, 1, largest, seconds=60)).outcome is Outcome.DONE
 
 
-@pytest.mark.parametrize(("limit", "value"), [("MAX_SESSIONS", 3), ("SESSION_LIFETIME_ENTRIES", 4)])
 async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_expiry(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for module in ("sessions", "lookups"):  # the digest in `lookups` leaves out expired sessions
-        monkeypatch.setattr(f"tinysns.storage.{module}.{limit}", value, raising=False)
+    for name, value in (("TICK_SECONDS", 0.2), ("KEPT_TICKS", 2), ("TICKS_PER_EXPIRY", 1)):
+        monkeypatch.setattr(f"tinysns.storage.ticks.{name}", value)
     async with running(tmp_path, with_network=True) as cluster:
         leader = await cluster.lead(1)
         await leader.write(4, 1, Login("ann"))
@@ -193,14 +193,16 @@ async def test_a_write_held_by_an_isolated_member_is_not_repeated_after_expiry(
         cluster.network.isolate(away.node)
         held = asyncio.ensure_future(away.write(5, 1, post, seconds=60))
         await leader.write(5, 1, post)
-        for session in range(6, 12):
-            await leader.write(session, 1, Login("ann"))
+        began, last_tick = time.monotonic(), leader.state.last_tick
+        await until(lambda: leader.state.last_tick > last_tick + 3, "the session has expired")
+        assert time.monotonic() - began > 0.39, "three members propose ticks, but those keep their distance"
         with pytest.raises(NotServing):
             await held
         away.set_patience(True)
         cluster.network.heal(away.node)
         await cluster.settled()
-        await away.write(5, 2, Login("ann"))  # behind all that it held
+        assert (await away.write(5, 2, Login("ann"))).outcome is Outcome.SESSION_EXPIRED  # behind all that it held
+        monkeypatch.setattr("tinysns.storage.ticks.TICK_SECONDS", 3600)
         await cluster.equal()
         with connect(leader.state.database(), read_only=True) as database:
             assert database.execute("SELECT text FROM posts").fetchall() == [("only once",)]

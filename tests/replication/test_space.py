@@ -195,7 +195,7 @@ async def test_a_post_is_deleted_while_all_disks_are_full(tmp_path: Path, free) 
         assert (await member.write(11, 2, Deletion("ann", position))).outcome is Outcome.DONE
 
 
-async def test_a_key_keeps_its_first_answer_whether_the_disks_are_full_or_not(tmp_path: Path, free) -> None:
+async def test_on_full_disks_a_key_has_its_first_answer_or_stays_free(tmp_path: Path, free) -> None:
     async with running(tmp_path) as cluster:
         await with_posts(cluster, 1)
         submit, post = cluster.members[1].replica.submit, Post("ann", ("x",))
@@ -206,7 +206,8 @@ async def test_a_key_keeps_its_first_answer_whether_the_disks_are_full_or_not(tm
         refused = await submit(Command(11, 3, post, key_session=99))
         free["h1"] = free["h2"] = free["h3"] = 100_000 * MIB
         await until(everywhere(cluster, has_room), "all have space")
-        assert await submit(Command(11, 4, post, key_session=99)) == refused
+        assert await submit(Command(11, 3, post, key_session=99)) == refused
+        assert (await submit(Command(11, 4, post, key_session=99))).outcome is Outcome.DONE
         assert (stored.outcome, refused.outcome) == (Outcome.DONE, Outcome.NO_SPACE)
 
 

@@ -15,6 +15,7 @@ from tinysns.wire.v1 import sns_pb2
 WRITES = {
     "Login": {"user": "cy"},
     "Register": {"user": "cy", "token_sha256": 32 * b"\1"},
+    "SignUp": {"user": "cy", "token_sha256": 32 * b"\1"},
     "Follow": {"user": "ann", "target": "bob"},
     "Unfollow": {"user": "bob", "target": "ann"},
     "CreatePost": {"author": "ann", "texts": ["a", "b"]},
@@ -81,6 +82,7 @@ def test_keys_have_the_sessions_under_which_earlier_releases_stored_them() -> No
         writes.Unfollow("a", "b"): 0x2BCCA1BBB0CE733A,
         writes.Post("a", ("b", "é")): 0xB9BCCBB1AAF4195C,
         writes.Register("a", 32 * b"\1"): 0x3401382D098C98D2,
+        writes.Register("a", b""): 0x925DCF73D8EE456E,
         writes.Deletion("a", 7): 0xBF31EBFDFF29E1F1,
     }
     assert {write: writes.session_of_key(write, "k") for write in stored} == stored
@@ -107,6 +109,12 @@ async def test_a_key_on_a_stream_is_the_same_key(master: Member) -> None:
         ("Login", {"user": "owned"}, "PERMISSION_DENIED", "DENIED"),
         ("Login", {"user": "no name"}, "INVALID_ARGUMENT", "REFUSED"),
         ("Register", {"user": "ann", "token_sha256": b"short"}, "INVALID_ARGUMENT", "REFUSED"),
+        ("Register", {"user": "ann"}, "INVALID_ARGUMENT", "REFUSED"),
+        ("Register", {"user": "dee"}, "INVALID_ARGUMENT", "REFUSED"),
+        ("Register", {"user": "dee", "revoke": True}, "NOT_FOUND", "UNKNOWN_USER"),
+        ("SignUp", {"user": "dee"}, "INVALID_ARGUMENT", "REFUSED"),
+        ("SignUp", {"user": "ann", "token_sha256": bytes(32)}, "ALREADY_EXISTS", "NAME_TAKEN"),
+        ("SignUp", {"user": "owned", "token_sha256": bytes(32)}, "ALREADY_EXISTS", "NAME_TAKEN"),
         ("CreatePost", {"author": "ann"}, "INVALID_ARGUMENT", "REFUSED"),
         ("CreatePost", {"author": "ann", "texts": (MAX_BATCH_POSTS + 1) * ["x"]}, "INVALID_ARGUMENT", "REFUSED"),
         ("Login", {"metadata": [("authorization", "Bearer x")]}, "PERMISSION_DENIED", "TOKEN_WITHOUT_TLS"),
@@ -173,7 +181,7 @@ async def test_a_call_without_a_deadline_waits_for_a_limited_time(tmp_path: Path
 @pytest.mark.parametrize(
     ("outcome", "code", "info"),
     [
-        (writes.Outcome.NO_SPACE, "RESOURCE_EXHAUSTED", ("NO_SPACE", True)),
+        (writes.Outcome.NO_SPACE, "RESOURCE_EXHAUSTED", ("NO_SPACE", False)),
         (writes.Outcome.SESSION_EXPIRED, "UNAVAILABLE", ("NOT_SERVING", False)),
         (writes.Outcome.INVALID, "UNAVAILABLE", ("NOT_SERVING", False)),
     ],

@@ -14,9 +14,12 @@ from tinysns.storage.lookups import Lookups
 from tinysns.storage.schema import write_empty, write_level
 from tinysns.storage.snapshots import Staged
 from tinysns.storage.state import StateMachine
+from tinysns.storage.ticks import KEPT_TICKS, TICKS_PER_EXPIRY, Tick
 from tinysns.wire.v1 import log_pb2, retention_pb2
 
 CLUSTER = "4e9d"
+DAY_TICKS = 24 * 60
+EXPIRY_TICKS = KEPT_TICKS + TICKS_PER_EXPIRY  # no session outlasts these
 
 Entry = tuple[int, bytes]
 
@@ -33,6 +36,13 @@ def item_entry(index: int, item: Item) -> Entry:
     else:
         encoded = encode_item(item)
     return index, log_pb2.Entry(items=[log_pb2.Item(command=encoded)]).SerializeToString()
+
+
+def ticks(machine: StateMachine, count: int) -> None:
+    """Let so many minutes pass."""
+    first = machine.applied_index + 1
+    entries = [item_entry(first + n, Tick(machine.last_tick + 1 + n)) for n in range(count)]
+    machine.apply(entries, entries[-1][0])
 
 
 def post(session: int, number: int, author: str, *texts: str) -> Command:

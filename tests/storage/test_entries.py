@@ -55,5 +55,5 @@ def test_command_fields_change_only_with_the_level_or_the_format() -> None:
     beside = {field.name for field in command.fields} - set(kinds)
     # if this differs because a command has something new, add a level: see storage/entries.py
     assert (int(link_format[1]), SCHEMA_VERSION, NEWEST) == (3, 3, 6)
-    assert kinds == ["login", "follow", "unfollow", "post", "register", "deletion", "keyed"]
+    assert kinds == ["login", "follow", "unfollow", "post", "register", "deletion", "sign_up", "keyed"]
     assert beside == {"session", "number", "since", "proof", "keep_posts", "by_operator"}

@@ -4,11 +4,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.logs import CLUSTER, Log, entry, outcomes
-from tinysns.domain.writes import SESSION_WINDOW, Command, Login, Outcome, Post
+from tests.storage.logs import CLUSTER, Log, entry, outcomes, state_at
+from tinysns.domain.levels import ALL_NUMBERED, WHOLE_DAY
+from tinysns.domain.writes import SESSION_WINDOW, Command, Login, Outcome, Post, Register
 from tinysns.storage.state import StateMachine
 
 KEY = 99
+OLD, NEW = 32 * b"o", 32 * b"n"
 POST = Post("ann", ("once",))
 BY_ITSELF = Command(KEY, 1, POST)
 NUMBERED = Command(2, 1, POST, key_session=KEY)
@@ -27,8 +29,33 @@ def test_each_repetition_gets_the_first_answer_and_uses_its_number_through_resta
     assert effects[1].answer == effects[2].answer == effects[3].answer
 
 
-def test_a_key_of_another_token_or_of_a_long_session_is_denied(log: Log) -> None:
+def test_a_key_of_a_long_session_is_denied(log: Log) -> None:
     log.login(*(f"user{n}" for n in range(SESSION_WINDOW)), "ann")
-    commands = BY_ITSELF, NUMBERED._replace(proof=bytes(32)), FROM_ANOTHER._replace(key_session=1)
-    found = outcomes(log.machine, [entry(log.machine.applied_index + 1, *commands)])
-    assert found == [Outcome.DONE, Outcome.DENIED, Outcome.DENIED]
+    commands = [FROM_ANOTHER._replace(key_session=1), NUMBERED._replace(key_session=1, proof=OLD)]
+    assert outcomes(log.machine, [entry(log.machine.applied_index + 1, *commands)]) == 2 * [Outcome.DENIED]
+
+
+@pytest.mark.parametrize("is_numbered", [False, True])
+@pytest.mark.parametrize(
+    ("level", "proofs", "expected"),
+    [
+        (WHOLE_DAY, (OLD, NEW, OLD, b""), ("posted", "first", "first", "denied")),
+        (WHOLE_DAY, (b"", OLD, NEW, NEW, b""), ("denied", "denied", "posted", "first", "denied")),
+        (ALL_NUMBERED, (OLD, NEW, OLD), ("posted", "denied", "first")),
+    ],
+)
+def test_after_a_new_token_a_key_has_its_first_result_for_the_owner(level, proofs, expected, is_numbered) -> None:
+    """The token changes after the first attempt."""
+    first, *others = (
+        (NUMBERED._replace(session=10 + n) if is_numbered else BY_ITSELF)._replace(proof=proof)
+        for n, proof in enumerate(proofs)
+    )
+    change = Command(2, 1, Register("ann", NEW), proof=OLD)
+    with state_at(level) as machine:
+        effects = machine.apply([entry(1, Command(1, 1, Register("ann", OLD)), first, change, *others)], 1)
+    (posted,) = [effect for effect in effects if effect.posts]
+    found = [
+        "posted" if one is posted else "first" if one.answer == posted.answer else one.answer.outcome.name.lower()
+        for one in (effects[1], *effects[3:])
+    ]
+    assert found == [*expected]

@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 
 from tests.storage.logs import CLUSTER, Entry, digest, entry
 from tinysns.domain.writes import (
-    SESSION_LIFETIME_ENTRIES,
     SESSION_WINDOW,
     Answer,
     Command,
@@ -37,7 +36,7 @@ WRITES = st.one_of(
 )
 # How far a number is from the one that comes next: mostly not at all, else a retry (outside the window too) or a gap.
 OFFSETS = st.sampled_from((0, 0, 0, 0, 0, 0, -1, -2, -SESSION_WINDOW, -SESSION_WINDOW - 1, 1, 2))
-STEPS = st.sampled_from((1, 1, 1, 1, 3, SESSION_LIFETIME_ENTRIES, SESSION_LIFETIME_ENTRIES + 1))
+STEPS = st.sampled_from((1, 1, 1, 1, 3, 10_000_000))
 LOGS = st.lists(
     st.tuples(STEPS, st.lists(st.tuples(st.sampled_from((1, (1 << 64) - 1)), OFFSETS, WRITES), max_size=8)), max_size=12
 )
@@ -50,17 +49,16 @@ class Model:
 
     users: list[str] = field(default_factory=list)
     following: set[tuple[str, str]] = field(default_factory=set)
-    sessions: dict[int, tuple[int, list[Answer]]] = field(default_factory=dict)
+    sessions: dict[int, list[Answer]] = field(default_factory=dict)
     timelines: dict[str, list[tuple[int, str, str]]] = field(default_factory=lambda: {user: [] for user in USERS})
 
-    def next_number(self, session: int, index: int) -> int:
-        used, answers = self.sessions.get(session, (0, []))
-        return len(answers) + 1 if answers and used + SESSION_LIFETIME_ENTRIES >= index else 1
+    def next_number(self, session: int) -> int:
+        return len(self.sessions.get(session, ())) + 1
 
     def answer(self, index: int, place: int, command: Command) -> Answer:
         session, number = command.session, command.number
-        expected = self.next_number(session, index)
-        answers = self.sessions[session][1] if expected > 1 else []
+        expected = self.next_number(session)
+        answers = self.sessions.get(session, [])
         if number < expected:
             if number < 1 or expected - number > SESSION_WINDOW:
                 return Answer(Outcome.SESSION_EXPIRED)
@@ -69,7 +67,7 @@ class Model:
             return Answer(Outcome.SESSION_EXPIRED) if expected == 1 else Answer(Outcome.GAP, expected=expected)
         position = index * 65536 + place
         answer = Answer(self.execute(position, command.write), position)
-        self.sessions[session] = index, [*answers, answer]
+        self.sessions[session] = [*answers, answer]
         return answer
 
     def execute(self, position: int, write: Write) -> Outcome:
@@ -106,7 +104,7 @@ def written(drawn: Drawn) -> tuple[Model, list[Entry], list[Answer]]:
         place = 0
         named = []
         for session, offset, write in commands:
-            expected = model.next_number(session, index)
+            expected = model.next_number(session)
             command = Command(session, max(0, expected + offset), write)
             named.append(command)
             answers.append(model.answer(index, place, command))

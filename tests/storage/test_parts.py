@@ -13,7 +13,7 @@ from tests.storage.logs import CLUSTER, Log, digest, entry, lose_first_page, sta
 from tinysns.domain import levels
 from tinysns.domain.comparison import MIN_SLICE_ROWS, Digest
 from tinysns.domain.names import MAX_TEXT_BYTES
-from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES, Command, Deletion, Follow, Login, Post, Register, Unfollow
+from tinysns.domain.writes import Command, Deletion, Follow, Login, Post, Register, Unfollow
 from tinysns.storage import backups, parts
 from tinysns.storage.integrity import expected_tables
 from tinysns.storage.layout import database_in_force
@@ -39,7 +39,9 @@ COLUMNS = [(table, column) for table, columns in expected_tables().items() for c
 def database(tmp_path):
     with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
         machine.apply([entry(n, Command(1, n, write)) for n, write in enumerate(WRITES, start=1)], len(WRITES))
-        return machine.database()
+        database = machine.database()
+    edit(database, "INSERT INTO ticks VALUES (1, 9)")
+    return database
 
 
 def read(database, cursor=None, rows=100):
@@ -91,8 +93,10 @@ def test_each_table_and_index_is_a_part():
 
 def test_the_digests_are_those_that_released_masters_compute(database):
     """If this fails, a rolling upgrade raises a false alarm. Give the changed part a new name instead."""
-    found = repr([*read(database).items(), *read(database, rows=1).items()])
-    assert hashlib.sha256(found.encode()).hexdigest()[:16] == "248b4a10682fa969"
+    digests = [*read(database).items(), *read(database, rows=1).items()]
+    for is_new, expected in ((False, "248b4a10682fa969"), (True, "278f39ea12c1bb80")):
+        found = repr([one for one in digests if (one[0] in ("ticks",)) == is_new])
+        assert hashlib.sha256(found.encode()).hexdigest()[:16] == expected
 
 
 @pytest.mark.parametrize(
@@ -142,7 +146,7 @@ def test_a_part_that_cannot_be_read_has_no_digest_that_could_agree(database):
     "statement",
     [
         "INSERT INTO posts VALUES ('ann', 0, 0, 'expired, but not swept')",
-        f"INSERT INTO sessions VALUES (9, 1, {-SESSION_LIFETIME_ENTRIES}, x'', x'')",
+        "INSERT INTO sessions VALUES (9, 1, 0, x'', x'')",
         "UPDATE meta SET installed_index = 3, swept_position = 5, forgotten_index = 1, limit_posts = 7, level = 3",
         "DROP INDEX post_keys",
         "ALTER TABLE posts ADD COLUMN likes INTEGER DEFAULT 1",

@@ -15,12 +15,13 @@ from unittest import mock
 import pytest
 
 from tests.storage.edits import LATER_SCHEMA
-from tests.storage.logs import CLUSTER, Log, item_entry, lose_first_page, stage
+from tests.storage.logs import CLUSTER, EXPIRY_TICKS, Log, entry, item_entry, lose_first_page, stage, ticks
 from tests.storage.plans import Statement, growing_steps, not_run, recording, statements_of_triggers
-from tinysns.domain.writes import Deletion, Register
+from tinysns.domain.levels import NEWEST
+from tinysns.domain.writes import Command, Deletion, Login, Register
 from tinysns.storage import backup_file, backups, pages, parts
 from tinysns.storage.database import remove_write_ahead_log
-from tinysns.storage.entries import Item
+from tinysns.storage.entries import Item, LevelRise
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.schema import connect_empty
 from tinysns.storage.state import StateMachine
@@ -33,7 +34,7 @@ READS_ALL = {  # function: why it may
     "backup_file.read_summary": "it counts the users and posts of a backup",
     "backups.make": "a backup copies everything",
     "backups.check": "it checks and counts a whole backup",
-    "backups.prepare": "it moves the sessions of a backup, whose number is limited",
+    "backups.prepare": "it checks a whole backup",
     "backups.salvage": "it copies what is readable",
     "retention.plan_expiry": "it counts the posts once, when the operator lowers the limit",
     "lookups.digest": "it compares the whole states of members",
@@ -42,7 +43,10 @@ READS_ALL = {  # function: why it may
     "lookups.neighbours": "GetFollowerInfo of the course returns all users and follows",
 }
 READS_A_RANGE = {  # (function, table): what limits the rows
-    ("database.load_ledger", "sessions"): "the table has a limit, and is read only when the state is opened",
+    ("session_rows.read_used_indexes", "sessions"): "below level 6, the table has a limit",
+    ("database.load_ledger", "ticks"): "it has the ticks of a day, and is read only when the state is opened",
+    ("database.commit", "ticks"): "each new row removes one old row",
+    ("session_rows.sweep", "sessions"): "the statement before has found the end of a short range",
     ("database._delete_posts", "deletions"): "each new row removes one old row",
     ("retention.sweep", "posts"): "the statement before has found the end of a short range",
     ("pages.count_names", "users"): "the caller has asked to count the names with a prefix",
@@ -54,6 +58,7 @@ def _use_everything(folder: Path) -> None:
         path = machine.database()
     with closing(sqlite3.connect(path)) as database:  # as in an earlier release
         database.executescript("DROP TRIGGER count_users; ALTER TABLE sessions DROP owner; PRAGMA user_version = 2")
+        database.executescript("UPDATE meta SET level = 5")
         database.execute("DROP INDEX post_keys")
     with mock.patch("shutil.disk_usage", return_value=mock.Mock(free=0)):  # it counts whether the index fits
         StateMachine.open(folder / "state", CLUSTER).close()
@@ -78,6 +83,10 @@ def _write(machine: StateMachine) -> None:
     _apply(machine, Deletion("ann", position + 1))
     log.unfollow("bob", "ann")
     log.do(Register("bob", b"\1" * 32))
+    with mock.patch("tinysns.storage.session_limit.MAX_SESSIONS", 0):
+        machine.apply([entry(index := machine.applied_index + 1, Command(2, 1, Login("ann"), since=1))], index)
+    _apply(machine, LevelRise(NEWEST, 0))
+    ticks(machine, EXPIRY_TICKS)
 
 
 def _read(lookups: Lookups) -> None:

@@ -1,11 +1,13 @@
 """Posts take as much disk space as docs/operations.md says."""
 
+import random
 import re
 from pathlib import Path
 
 import pytest
 
-from tests.storage.logs import Log
+from tests.storage.logs import Log, entry
+from tinysns.domain.writes import Command, Login
 
 PAGE = Path(__file__).parents[2] / "docs/operations.md"
 AUTHORS = [f"user{n}" for n in range(10)]
@@ -31,3 +33,12 @@ def test_a_post_takes_the_stated_disk_space(log: Log, text_bytes: int) -> None:
         log.post(author, *batch)
     measured = (file_bytes(log) - before) / (10 * len(AUTHORS) * len(batch))
     assert stated().get(text_bytes) == pytest.approx(measured, rel=0.1)
+
+
+@pytest.mark.parametrize(("proof", "stated_bytes"), [(b"", 35), (bytes(32), 70)])
+def test_a_key_takes_the_stated_disk_space(log: Log, proof: bytes, stated_bytes: int) -> None:
+    assert "takes about 35 bytes, or 70 with a token" in PAGE.read_text()
+    before, index, rng = file_bytes(log), 1 << 30, random.Random(0)
+    keys = (Command(rng.getrandbits(64), 1, Login("ann"), proof=proof) for _ in range(10_000))
+    log.machine.apply([entry(index, *keys)], index)
+    assert (file_bytes(log) - before) / 10_000 == pytest.approx(stated_bytes, rel=0.1)

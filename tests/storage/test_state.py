@@ -10,7 +10,6 @@ import pytest
 from tests.storage.logs import CLUSTER, Log, digest, entry, outcomes, post
 from tinysns.domain.positions import MAX_NUMBER, position_at
 from tinysns.domain.writes import (
-    SESSION_LIFETIME_ENTRIES,
     SESSION_WINDOW,
     Answer,
     Command,
@@ -120,42 +119,10 @@ def test_the_window_survives_a_restart(machine: StateMachine, tmp_path: Path) ->
     assert [effect.answer for effect in again] == [effect.answer for effect in first[-SESSION_WINDOW:]]
 
 
-@pytest.mark.parametrize(("unused", "known"), [(SESSION_LIFETIME_ENTRIES, True), (SESSION_LIFETIME_ENTRIES + 1, False)])
-def test_a_session_expires_by_log_position_alone(machine: StateMachine, unused: int, known: bool) -> None:
-    machine.apply([entry(1, Command(5, 1, Login("ann")))], 1)
-    (effect,) = machine.apply([entry(1 + unused, Command(5, 2, Login("bob")))], 1 + unused)
-    assert effect.answer.outcome is (Outcome.DONE if known else Outcome.SESSION_EXPIRED)
-
-
-def test_an_expired_session_may_begin_again_also_before_it_is_deleted(machine: StateMachine) -> None:
-    later = SESSION_LIFETIME_ENTRIES + 2
-    machine.apply([entry(1, Command(5, 1, Login("ann")), Command(5, 2, Login("bob")))], 1)
-    anew = entry(later, Command(5, 1, Login("cid")), Command(5, 3, Login("dan")))
-    assert outcomes(machine, [anew]) == [Outcome.DONE, Outcome.GAP]
-
-
 def test_users_are_counted_without_reading_the_file(machine: StateMachine, log: Log) -> None:
     log.login("ann", "bob")
     machine.close()
     assert machine.users == 2
-
-
-def test_expired_sessions_are_deleted_gradually_without_changing_the_digest(
-    machine: StateMachine, tmp_path: Path
-) -> None:
-    many = entry(1, *(Command(session, 1, Login("ann")) for session in range(1, 201)))
-    later = SESSION_LIFETIME_ENTRIES + 2
-    entries = [entry(later + i, Command(999, 1 + i, Login("ann"))) for i in range(4)]
-    other = StateMachine.create(tmp_path / "other", CLUSTER)
-    other.apply([many, *entries], later + 3)
-    machine.apply([many], 1)
-    left = []
-    for index, data in entries:
-        machine.apply([(index, data)], index)
-        left += machine._opened.writer.execute("SELECT count(*) FROM sessions").fetchone()
-    assert left == [201 - 64, 201 - 128, 201 - 192, 1]
-    assert digest(machine) == digest(other)
-    other.close()
 
 
 def test_an_entry_without_room_refuses_the_rest_in_the_same_way_everywhere(machine: StateMachine) -> None:

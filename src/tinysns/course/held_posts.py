@@ -96,13 +96,15 @@ class HeldPosts:
     """The held posts of one stream. One write runs at a time. Posts that arrive during it become the next write.
 
     Most streams never post, so the objects for writing are created with the first post.
+
+    `on_failure`: called once no post waits, if one was refused or has an unknown outcome. `stored` then raises.
     """
 
     _stored: asyncio.Event
     """set after each write"""
 
-    def __init__(self, user: str, pool: PostPool) -> None:
-        self._user, self._pool = user, pool
+    def __init__(self, user: str, pool: PostPool, on_failure: Callable[[], None] = lambda: None) -> None:
+        self._user, self._pool, self._on_failure = user, pool, on_failure
         self._waiting: list[bytes] = []  # encoded, because a string can take four times as much
         self._session: WriteSession | None = None
         self._writer: asyncio.Task[None] | None = None
@@ -178,12 +180,13 @@ class HeldPosts:
                 raise
             except CallFailed as e:
                 self._pool.lost.warn(f"{len(texts)} posts of {self._user} may be missing: {e}")
-                self._session = None
-                if e.definite is not False:  # after an unknown outcome, later posts are still written
-                    self._failure = e
+                self._session, self._failure = None, e
+                if e.definite is not False:  # after an unknown outcome, the held posts are still written
                     texts, self._waiting = texts + self._waiting, []
             self._hold(-len(texts), -sum(map(len, texts)))
             self._stored.set()
+        if self._failure is not None:
+            self._on_failure()
 
     async def _write(self, texts: Sequence[bytes]) -> Outcome:
         self._session = self._session or self._pool.new_session()

@@ -1,10 +1,11 @@
 """Timeline streams of course clients, which check neither the result of a post nor the end of a stream.
 
 If a stream ends, all later posts of its client are lost. So it stays open until its client hangs up, even if masters
-fail. It ends earlier in three cases only:
+fail. It ends earlier in four cases only:
 
     at its start         the metadata or the first message names an unknown user, or neither names one
     after a bad post     it is too long, or by another user; earlier posts are stored first
+    after a failed post  it was refused, or its outcome is unknown because its session has expired
     with this process    an orderly stop first stores all held posts; a kill loses up to MAX_HELD_POSTS posts
 
 Posts are written through a session (held_posts.py). The timeline is read from a cursor. Neither depends on the other.
@@ -12,6 +13,7 @@ Posts are written through a session (held_posts.py). The timeline is read from a
 
 import asyncio
 from contextlib import aclosing, suppress
+from functools import partial
 from typing import Any
 
 import grpc
@@ -41,32 +43,37 @@ class Streams:
 
     async def serve(self, interface: Interface, _: object, context: Context) -> None:
         """Serve one stream until its client hangs up. A client that only ends its side continues to receive posts."""
-        posts = None
+        posts, task = None, asyncio.current_task()
+        assert task is not None
         try:
             user = _user_in_metadata(context) or await _user_in_first_message(interface, context)
             _check_user(user)
             if self._closing:
                 raise _stopping()
-            posts = HeldPosts(user, self._pool)
-            await self._carry(interface, user, posts, context)
+            posts = HeldPosts(user, self._pool, partial(self._end, task))
+            await self._carry(task, interface, user, posts, context)
         except CallFailed as e:
             await e.end(context, definite=posts is None or not posts.begun)
 
     async def close(self) -> None:
         """End all streams and reject new ones. Return once all received posts are stored."""
         self._closing = True
-        for ending in self._open.values():
-            ending.reschedule(0)
+        for task in self._open:
+            self._end(task)
         while unfinished := {*self._open, *self._pool.writers}:
             await asyncio.wait(unfinished)
 
-    async def _carry(self, interface: Interface, user: str, posts: HeldPosts, context: Context) -> None:
-        task = asyncio.current_task()
-        assert task is not None
+    def _end(self, task: asyncio.Task[Any]) -> None:
+        if (ending := self._open.get(task)) and not ending.expired():
+            ending.reschedule(0)
+
+    async def _carry(
+        self, task: asyncio.Task[Any], interface: Interface, user: str, posts: HeldPosts, context: Context
+    ) -> None:
         try:
             async with asyncio.timeout(None) as self._open[task]:  # `close` fails on a timeout that has exited
                 await self._send_and_read(interface, user, posts, context)
-        except TimeoutError:  # `close` has ended the stream
+        except TimeoutError:  # `_end` has ended the stream
             await posts.stored()
             raise _stopping() from None
         finally:

@@ -5,10 +5,11 @@ from hashlib import sha256
 from tinysns.domain.writes import KINDS, PROBE, Post
 from tinysns.storage.entries import LevelRise, decode_entry
 from tinysns.storage.retention import Expiry
+from tinysns.storage.ticks import Tick
 from tinysns.wire.v1.master_pb2 import EntrySummary
 
 PROBE_KIND = "probe"
-_WORDS = {Expiry: "expiry", LevelRise: "level"} | {kind: row.word for kind, row in KINDS.items()}
+_WORDS = {Expiry: "expiry", LevelRise: "level", Tick: "tick"} | {kind: row.word for kind, row in KINDS.items()}
 
 
 def short_hash(text: str) -> int:

@@ -71,7 +71,7 @@ class Pending:
                 barrier = self._barriers[name] = self._barrier()
                 barrier.add_done_callback(lambda _: self._propose_again(name))
             return
-        if answer.outcome is Outcome.INVALID_TARGET and name in self._posts:  # see domain.writes.stand_in
+        if answer.outcome is Outcome.INVALID_TARGET and name in self._posts:  # see domain.writes.refused_post
             answer = Answer(Outcome.NO_SPACE, answer.position)
         self._remove(name)
         for waiter in self._waiters.pop(name, ()):

@@ -23,7 +23,7 @@ import raftnode
 from tinysns.domain import pace
 from tinysns.domain.events import Elected, FirstCommit
 from tinysns.domain.problems import Code, Problem
-from tinysns.domain.writes import Answer, Command, Effect, Post, check_level, stand_in
+from tinysns.domain.writes import Answer, Command, Effect, Post, check_level, refused_post
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
 from tinysns.replication.comparer import Comparer
@@ -33,10 +33,12 @@ from tinysns.replication.pending import Name, Pending, Reads
 from tinysns.replication.problems import Problems
 from tinysns.replication.retention_limit import RetentionLimit
 from tinysns.replication.survey import Survey
+from tinysns.replication.ticker import propose_ticks
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import Tasks
 from tinysns.storage.entries import LevelRise, encode_command, encode_item
 from tinysns.storage.state import StateMachine
+from tinysns.storage.ticks import Tick
 
 log = logging.getLogger(__name__)
 
@@ -125,7 +127,7 @@ class Replica:
         if name not in self._pending:
             is_post = isinstance(command.write, Post)
             if self.no_space and isinstance(command.write, Post):
-                command = command._replace(write=stand_in(command.write))
+                command = command._replace(write=refused_post(command.write, self.level))
             # The command cannot take effect before this index, even if a copy of it reaches the log late.
             since = command.since or max(1, self._visible)  # 0 would mean "unknown"; entry 1 is raft's own
             encoded = encode_command(command._replace(since=since, keep_posts=self.retention.keep_posts))
@@ -231,7 +233,7 @@ class Replica:
         """How long this member has been the leader; infinite if it is not."""
         return self._loop.time() - self._leads_since if self.view.leads else math.inf
 
-    def propose(self, item: LevelRise) -> None:
+    def propose(self, item: LevelRise | Tick) -> None:
         """Put an item into the log, without waiting for it. Raise NotServing or Overloaded."""
         if refusal := self.problem:
             raise NotServing(refusal)
@@ -283,6 +285,7 @@ class Replica:
         tasks.start("survey", self.survey.run())
         tasks.start("own-data", self.data.run())
         tasks.start("comparer", self._comparer.run())
+        tasks.start("ticker", propose_ticks(self._state, lambda: self.view.leads, self.propose))
         try:
             while True:
                 with contextlib.suppress(TimeoutError):

@@ -5,12 +5,13 @@ import logging
 import shutil
 import sqlite3
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Sized
 from itertools import chain
 from pathlib import Path
 
 from msgspec import structs
 
+from tinysns.domain import levels
 from tinysns.domain.posts import StoredPost
 from tinysns.storage.disk import other_lockers, sync_folder
 from tinysns.storage.failed_writes import repair_failed_writes
@@ -30,11 +31,12 @@ from tinysns.storage.schema import (
     read_meta,
     read_retention,
     room_for_post_keys,
-    signed,
-    unsigned,
     write_level,
 )
+from tinysns.storage.session_limit import SessionLimit
+from tinysns.storage.session_rows import SessionSweeper, read_session, read_used_indexes, write_sessions
 from tinysns.storage.sessions import SessionRecord
+from tinysns.storage.ticks import KEPT_TICKS, Ticks
 
 log = logging.getLogger(__name__)
 
@@ -45,10 +47,11 @@ _TRUNCATE_WAIT_SECONDS = 0.02
 _LOCKED_WAIT_MS = 20
 _SPARE_BYTES = 64 * 1024 * 1024  # stay free beside the reserve while an index is added: the log can grow meanwhile
 
-# Each transaction lets the sweeper look at _SWEPT_ROWS rows, and at _SWEPT_ROWS_PER_POST more for each post that it
-# writes. The table holds up to twice the limit, so a round ends long before the next mark.
+# Each transaction lets a sweeper look at _SWEPT_ROWS rows, and at _SWEPT_ROWS_PER_ROW more for each row that it writes
+# to that table. A round through the posts thus ends long before the next mark, and at most one session in eight has
+# expired.
 _SWEPT_ROWS = 16
-_SWEPT_ROWS_PER_POST = 8
+_SWEPT_ROWS_PER_ROW = 8
 # A transaction that only sweeps takes steps of so many rows, for so long. Writes wait for it.
 _SWEEP_STEP_ROWS = 128
 _SWEEP_SECONDS = 0.02
@@ -83,8 +86,11 @@ class Database:
                 self.writer.execute("PRAGMA journal_mode = WAL")
             self.writer.execute("PRAGMA synchronous = NORMAL")
             self.writer.execute("PRAGMA secure_delete = OFF")  # some builds overwrite deleted data, which takes time
-            self.writer.execute("PRAGMA cache_size = -32768")  # KiB
-            self.sweeper = Sweeper(read_meta(self.writer, "swept_position"))
+            self.writer.execute("PRAGMA cache_size = -16384")  # KiB
+            self._sweeper = Sweeper(read_meta(self.writer, "swept_position"))
+            self._session_sweeper = SessionSweeper(
+                read_meta(self.writer, "swept_index"), read_meta(self.writer, "swept_session")
+            )
             self.checkpointer = connect(path, read_only=False, busy_seconds=_TRUNCATE_WAIT_SECONDS)
             self.copied_index = read_applied_index(self.checkpointer)  # creates the write-ahead log
             sync_folder(path.parent)
@@ -99,15 +105,15 @@ class Database:
         self.writer.close()
 
     def load_ledger(self) -> Ledger:
-        """Load the sessions, whose number is limited. The ledger looks everything else up when it needs it."""
+        """Load the few numbers that the ledger keeps in memory. It looks everything else up when it needs it."""
         ledger = Ledger(self, read_meta(self.writer, "user_count"))
-        for session, *record in self.writer.execute(
-            "SELECT session, last, used_index, answers, owner FROM sessions ORDER BY used_index"
-        ):
-            ledger.sessions.load(unsigned(session), SessionRecord(*record))
         ledger.sessions.forgotten_index = read_meta(self.writer, "forgotten_index")
+        ledger.refused_index = read_meta(self.writer, "refused_index")
+        ledger.ticks = Ticks(self.writer.execute("SELECT number, entry FROM ticks ORDER BY number"))
         ledger.retention = Retention(*read_retention(self.writer))
         ledger.level = read_meta(self.writer, "level")
+        if ledger.level < levels.WHOLE_DAY:
+            ledger.sessions.limit = SessionLimit(read_used_indexes(self.writer))
         return ledger
 
     def token_of(self, user: str) -> bytes | None:
@@ -122,6 +128,9 @@ class Database:
         query = "SELECT 1 FROM posts WHERE author = ? AND position = ?"
         return self.writer.execute(query, (author, position)).fetchone() is not None
 
+    def session(self, session: int) -> SessionRecord | None:
+        return read_session(self.writer, session)
+
     def begin(self) -> None:
         """Begin a transaction, and take its lock at once. Raise StateLocked."""
         with translate_locks(self.path):
@@ -134,42 +143,49 @@ class Database:
             ("INSERT INTO users(name, since) VALUES (?, ?)", changes.users),
             (f"INSERT INTO follows(user, target, since, until) VALUES (?, ?, ?, {FOREVER})", changes.begun),
             ("UPDATE follows SET until = ? WHERE user = ? AND target = ? AND since = ?", changes.ended),
-            ("DELETE FROM sessions WHERE session = ?", [(signed(session),) for session in changes.forgotten]),
+            ("INSERT INTO ticks(number, entry) VALUES (?, ?)", changes.ticks),
+            (f"DELETE FROM ticks WHERE number <= ? - {KEPT_TICKS}", [tick[:1] for tick in changes.ticks]),
         ):
             if rows:  # most transactions have only posts
                 database.executemany(statement, rows)
         _insert_posts(database, changes.posts)
         _delete_posts(database, changes.deleted)
-        retention = ledger.retention
-        self.sweeper.sweep(database, retention.gone_position, _SWEPT_ROWS + _SWEPT_ROWS_PER_POST * len(changes.posts))
         if changes.tokens:
             _write_tokens(database, changes.tokens)
         sessions = ledger.sessions
-        database.executemany(
-            "INSERT OR REPLACE INTO sessions(session, last, used_index, answers, owner) VALUES (?, ?, ?, ?, ?)",
-            [
-                (signed(session), record.last, record.used_index, record.answers, record.owner)
-                for session in changes.sessions
-                for record in (sessions[session],)
-            ],
-        )
+        write_sessions(database, sessions.changed)
+        self._sweep(ledger, _rows_to_sweep(changes.posts), _rows_to_sweep(sessions.changed))
         database.execute(
-            "UPDATE meta SET applied_index = ?, forgotten_index = ?, swept_position = ?,"
+            "UPDATE meta SET applied_index = ?, forgotten_index = ?, refused_index = ?,"
+            " swept_position = ?, swept_index = ?, swept_session = ?,"
             " gone_position = ?, mark_position = ?, marked_posts = ?, limit_posts = ?",
-            (applied_index, sessions.forgotten_index, self.sweeper.swept_position, *structs.astuple(retention)),
+            (
+                *(applied_index, sessions.forgotten_index, ledger.refused_index),
+                *(self._sweeper.swept_position, self._session_sweeper.swept_index, self._session_sweeper.swept_session),
+                *structs.astuple(ledger.retention),
+            ),
         )
         if changes.has_level_risen:
             write_level(database, ledger.level)
         database.execute("COMMIT")
         ledger.committed()
 
-    def sweep(self, gone_position: int) -> None:
-        """Delete rows of dropped posts for a short time, inside the open transaction."""
+    def has_dropped_rows(self, ledger: Ledger) -> bool:
+        """Return whether rows of expired posts or sessions may be left."""
+        has_posts = self._sweeper.swept_position < ledger.retention.gone_position
+        return has_posts or self._session_sweeper.swept_index < _index_to_sweep(ledger)
+
+    def sweep(self, ledger: Ledger) -> None:
+        """Delete rows of expired posts and sessions for a short time, inside the open transaction."""
         end = time.monotonic() + _SWEEP_SECONDS
-        while self.sweeper.swept_position < gone_position:
-            self.sweeper.sweep(self.writer, gone_position, _SWEEP_STEP_ROWS)
+        while self.has_dropped_rows(ledger):
+            self._sweep(ledger, _SWEEP_STEP_ROWS, _SWEEP_STEP_ROWS)
             if time.monotonic() > end:
                 return
+
+    def _sweep(self, ledger: Ledger, post_rows: int, session_rows: int) -> None:
+        self._sweeper.sweep(self.writer, ledger.retention.gone_position, post_rows)
+        self._session_sweeper.sweep(self.writer, _index_to_sweep(ledger), session_rows)
 
     def copy_to_database(self, mode: str) -> None:
         """Copy the write-ahead log to the database. Call this after a commit beyond `copied_index`, or prevent commits.
@@ -191,6 +207,14 @@ class Database:
         """Return the size of the free pages. SQLite fills them before the file grows."""
         query = "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size"
         return int(self.checkpointer.execute(query).fetchall()[0][0])
+
+
+def _rows_to_sweep(written: Sized) -> int:
+    return _SWEPT_ROWS + _SWEPT_ROWS_PER_ROW * len(written)
+
+
+def _index_to_sweep(ledger: Ledger) -> int:
+    return 0 if ledger.sessions.limit else ledger.sessions.forgotten_index  # the limit deletes its rows at once
 
 
 def _index_post_keys(database: sqlite3.Connection, path: Path, reserve_bytes: int) -> None:

@@ -20,6 +20,7 @@ from tinysns.codec import command_to_wire, read_command
 from tinysns.domain import levels
 from tinysns.domain.writes import Command, Deletion
 from tinysns.storage.retention import Expiry
+from tinysns.storage.ticks import Tick
 from tinysns.wire.v1 import log_pb2, retention_pb2, sns_pb2
 
 
@@ -31,13 +32,13 @@ class LevelRise:
     limit_posts: int
 
 
-Item = Expiry | Deletion | LevelRise
+Item = Expiry | Deletion | LevelRise | Tick
 """A log item that is no command. It has no session, because a second one does no harm.
 
 Only releases up to 0.9.0 have written a Deletion in this form.
 """
 
-_MESSAGES = {Expiry: retention_pb2.Expiry, LevelRise: retention_pb2.LevelRise}
+_MESSAGES = {Expiry: retention_pb2.Expiry, LevelRise: retention_pb2.LevelRise, Tick: retention_pb2.Tick}
 
 
 class Decoded(NamedTuple):
@@ -53,7 +54,7 @@ def encode_command(command: Command) -> bytes:
     return command_to_wire(command).SerializeToString()
 
 
-def encode_item(item: Expiry | LevelRise) -> bytes:
+def encode_item(item: Expiry | LevelRise | Tick) -> bytes:
     encoded: bytes = _MESSAGES[type(item)](**asdict(item)).SerializeToString()
     return encoded
 
@@ -74,7 +75,7 @@ def decode_entry(data: bytes) -> Decoded:
 def _parse(data: bytes) -> Command | Item | None:
     try:
         command = read_command(sns_pb2.Command.FromString(data))
-        return command or _read_expiry(data) or _read_deletion(data) or _read_rise(data)
+        return command or _read_expiry(data) or _read_deletion(data) or _read_rise(data) or _read_tick(data)
     except DecodeError:
         return None
 
@@ -88,6 +89,11 @@ def _read_rise(data: bytes) -> LevelRise | None:
     message = retention_pb2.LevelRise.FromString(data)
     is_known = levels.ONE_LIMIT <= message.level <= levels.NEWEST
     return LevelRise(message.level, message.limit_posts) if is_known else None
+
+
+def _read_tick(data: bytes) -> Tick | None:
+    number = retention_pb2.Tick.FromString(data).number
+    return Tick(number) if number else None
 
 
 def _read_expiry(data: bytes) -> Expiry | None:

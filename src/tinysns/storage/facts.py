@@ -1,11 +1,14 @@
-"""The users, tokens and follows, as the rules see them: those in the database, and the changes since its last commit.
+"""The users, tokens, follows and sessions, as the rules see them: those in the database, and the uncommitted changes.
 
 Memory holds only the changes and the facts that were used recently. So it does not grow with the data, and a start
 loads nothing.
 """
 
 from collections.abc import Callable
-from typing import Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+
+if TYPE_CHECKING:
+    from tinysns.storage.sessions import SessionRecord
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -26,6 +29,9 @@ class Stored(Protocol):
     def has_post(self, author: str, position: int) -> bool:
         """Return whether the post has a row. An expired post can still have one."""
 
+    def session(self, session: int) -> "SessionRecord | None":
+        """Return the record of the session. An expired session can still have one."""
+
 
 class NothingStored:
     """The facts of an empty state."""
@@ -39,6 +45,9 @@ class NothingStored:
     def has_post(self, author: str, position: int) -> bool:
         return False
 
+    def session(self, session: int) -> None:
+        return None
+
 
 class Facts(dict[K, V | None]):
     """A cache in front of `look_up`. The value of a fact that does not exist is None.
@@ -46,8 +55,8 @@ class Facts(dict[K, V | None]):
     It is a dict, because every post reads it. Use only `[]` and `in`: other methods do not look facts up.
     """
 
-    def __init__(self, look_up: Callable[[K], V | None]) -> None:
-        self._look_up = look_up
+    def __init__(self, look_up: Callable[[K], V | None], max_cached: int = 0) -> None:
+        self._look_up, self._max_cached = look_up, max_cached
 
     def __missing__(self, key: K) -> V | None:
         value = self[key] = self._look_up(key)
@@ -58,5 +67,5 @@ class Facts(dict[K, V | None]):
 
     def committed(self) -> None:
         """Limit the memory. Call this only when `look_up` finds all changes."""
-        if len(self) > _CACHED_FACTS:
+        if len(self) > (self._max_cached or _CACHED_FACTS):
             self.clear()

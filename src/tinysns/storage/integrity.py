@@ -29,7 +29,15 @@ _ADDED_REQUIRED_COLUMNS = """
 SELECT name FROM pragma_table_info(?) WHERE cid >= ? AND (pk OR ("notnull" AND dflt_value IS NULL))
 """
 _POSITIONS = ("position", "since", "gone_position", "mark_position", "swept_position")
-_LOG_INDEXES = ("applied_index", "installed_index", "forgotten_index", "used_index", "entry")
+_LOG_INDEXES = (
+    "applied_index",
+    "installed_index",
+    "forgotten_index",
+    "refused_index",
+    "swept_index",
+    "used_index",
+    "entry",
+)
 _CODES_OF_WRONG_CONTENT = (sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CONSTRAINT, sqlite3.SQLITE_MISMATCH)
 
 
@@ -63,7 +71,7 @@ def validity(database: sqlite3.Connection, columns: Columns, last_index: int) ->
         **dict.fromkeys(_LOG_INDEXES, f"{{0}} BETWEEN 0 AND {last_index}"),
         "until": f"(until = {FOREVER} OR until BETWEEN 0 AND {end_of(last_index)})",
         "level": f"level BETWEEN {levels.OLDEST} AND {levels.NEWEST}",
-        "session": "1",  # any integer, because ids are random and stored with a sign
+        **dict.fromkeys(("session", "swept_session"), "1"),  # any integer, because ids are random and have a sign
         "answers": "are_answers(CAST(answers AS BLOB))",
     }
     conditions = []

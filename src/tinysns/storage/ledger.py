@@ -9,7 +9,7 @@ each of its texts. Retries, repeated keys, gaps and expired sessions take none.
 
 If an entry has not enough numbers for a command, that command is INVALID. So are all later ones that would be executed.
 They do not use up a number of their session. Proposers avoid this, because they keep entries far smaller. A post
-without a text is INVALID as well.
+without a text stands for one that a master has refused for lack of space, and is INVALID below the level WHOLE_DAY.
 """
 
 from bisect import bisect_left
@@ -39,9 +39,8 @@ from tinysns.storage.entries import Item, LevelRise
 from tinysns.storage.facts import Facts, NothingStored, Stored
 from tinysns.storage.retention import Expiry, Retention
 from tinysns.storage.schema import FOREVER
-from tinysns.storage.sessions import Sessions
-
-_MAX_FORGOTTEN = 64
+from tinysns.storage.sessions import OTHER_TOKEN, Sessions
+from tinysns.storage.ticks import Tick, Ticks
 
 
 @dataclass(slots=True)
@@ -61,27 +60,17 @@ class Changes:
     deleted: list[tuple[int, str, int]] = field(default_factory=list)
     """(entry index, author, position) of posts"""
     deleted_positions: set[int] = field(default_factory=set)
-    sessions: set[int] = field(default_factory=set)
-    """sessions that were used; their records are in Ledger.sessions"""
-    forgotten: set[int] = field(default_factory=set)
+    ticks: list[tuple[int, int]] = field(default_factory=list)
+    """(number, entry index)"""
     has_level_risen: bool = False
 
     def adds_post(self, author: str, position: int) -> bool:
         at = bisect_left(self.posts, position, key=lambda post: post.position)
         return at < len(self.posts) and (self.posts[at].author, self.posts[at].position) == (author, position)
 
-    def use(self, session: int) -> None:
-        """Mark a session as used, even if an earlier entry dropped it."""
-        self.sessions.add(session)
-        self.forgotten.discard(session)
-
-    def forget(self, sessions: list[int]) -> None:
-        self.sessions.difference_update(sessions)
-        self.forgotten.update(sessions)
-
 
 class Ledger:
-    """The part of the state that the rules need: everything but the posts. Only the sessions are all in memory."""
+    """The part of the state that the rules need: everything but the posts."""
 
     def __init__(self, stored: Stored | None = None, user_count: int = 0) -> None:
         stored = stored or NothingStored()
@@ -91,7 +80,10 @@ class Ledger:
         self.follows = Facts(stored.follow_since)
         """the (user, target) of each active follow, and the position at which it began"""
         self.user_count = user_count
-        self.sessions = Sessions()
+        self.sessions = Sessions(stored.session)
+        self.ticks = Ticks()
+        self.refused_index = 0
+        """the last entry that has refused a post without storing the answer (see `_refuse_post`)"""
         self.retention = Retention()
         self.level = levels.NEWEST
 
@@ -101,16 +93,17 @@ class Ledger:
         """Execute the commands of one entry. Return their effects, and add the rows to write to `changes`."""
         effects = []
         taken = 0
+        sessions = self.sessions
+        sessions.begin_entry(entry_index)
         for command in commands:
-            proof = command.proof
             earlier_posts = len(changes.posts)
-            answer = self.sessions.recall(command.session, command.number, entry_index, command.since, proof)
-            if answer is None and command.key_session:
-                answer = self._repeat_key(command, entry_index, changes)
+            answer = self._recall(command)
             fresh = answer is None
             if answer is None:
                 size = _numbers_taken(command.write)
-                if size == 0 or taken + size > MAX_NUMBER + 1:
+                if size == 0 and self.level >= levels.WHOLE_DAY:
+                    answer, fresh = self._refuse_post(command, entry_index), False
+                elif size == 0 or taken + size > MAX_NUMBER + 1:
                     if size != 0:
                         taken = MAX_NUMBER + 1  # no later command may overtake this one, even if it is small enough
                     answer, fresh = Answer(Outcome.INVALID), False
@@ -124,15 +117,13 @@ class Ledger:
                     if is_limited and outcome is Outcome.DONE and isinstance(command.write, Post):
                         self.retention.count(size, position + size - 1, command.keep_posts, self.level)
                     answer = Answer(outcome, position)
-                    self.sessions.remember(command.session, command.number, entry_index, answer, proof)
-                    changes.use(command.session)
+                    sessions.remember(command.session, command.number, answer, command.proof)
                     if command.key_session:
-                        self.sessions.remember(command.key_session, 1, entry_index, answer, proof)
-                        changes.use(command.key_session)
+                        sessions.remember(command.key_session, 1, answer, command.proof)
             effects.append(Effect(entry_index, command, answer, fresh, changes.posts[earlier_posts:]))
         # Commands of earlier releases have no `since`. Those releases did not limit the number of sessions.
-        if any(effect.command.since for effect in effects):
-            changes.forget(self.sessions.drop_excess())
+        if sessions.limit and any(effect.command.since for effect in effects):
+            sessions.drop_excess(sessions.limit)
         return effects
 
     def apply(self, item: Item, entry_index: int, changes: Changes) -> None:
@@ -147,27 +138,64 @@ class Ledger:
                     self.retention.limit_posts = min(limit_posts, FOREVER)
                 self.level = level
                 changes.has_level_risen = True
-
-    def drop_expired(self, entry_index: int, changes: Changes) -> None:
-        """Drop up to _MAX_FORGOTTEN sessions that are expired at this index."""
-        changes.forget(self.sessions.drop_expired(entry_index, _MAX_FORGOTTEN))
+                if level >= levels.WHOLE_DAY:
+                    self.sessions.end_limit()
+            case Tick(number) if number == self.ticks.last_number + 1 and self.level >= levels.WHOLE_DAY:
+                self.sessions.forgotten_index = max(self.sessions.forgotten_index, self.ticks.add(entry_index))
+                changes.ticks.append((number, entry_index))
 
     def committed(self) -> None:
         """Call this when all changes are stored."""
         self.users.committed()
         self.follows.committed()
+        self.sessions.committed()
 
-    def _repeat_key(self, command: Command, entry_index: int, changes: Changes) -> Answer | None:
+    def _recall(self, command: Command) -> Answer | None:
+        """Return the answer to a command that must not be executed, or None."""
+        sessions = self.sessions
+        answer = sessions.recall(command.session, command.number, command.since, command.proof)
+        if command.number == 1:
+            if answer is OTHER_TOKEN:
+                answer = self._recall_for_owner(command.session, command)
+            if answer is None and self._may_have_been_refused(command):
+                return sessions.expired(never_executed=True)
+        return self._repeat_key(command) if answer is None and command.key_session else answer
+
+    def _repeat_key(self, command: Command) -> Answer | None:
         """If the command's key has an answer, store that for the command as well, and return it."""
         # No `since`: the command's own session has shown that it is no late copy.
-        answer = self.sessions.recall(command.key_session, 1, entry_index, proof=command.proof)
+        answer = self.sessions.recall(command.key_session, 1, 0, command.proof)
+        if answer is OTHER_TOKEN:
+            answer = self._recall_for_owner(command.key_session, command)
         if answer is None:
             return None
         if answer.outcome is Outcome.SESSION_EXPIRED:  # many other writes have used the key as their session
             answer = Answer(Outcome.DENIED)
-        self.sessions.remember(command.session, command.number, entry_index, answer, command.proof)
-        changes.use(command.session)
+        self.sessions.remember(command.session, command.number, answer, command.proof)
         return answer
+
+    def _recall_for_owner(self, key_session: int, command: Command) -> Answer | None:
+        """Return the answer of a key that came with another token first, or None if only that token was wrong."""
+        first = self.sessions.answer_of_key(key_session)
+        if self.level < levels.WHOLE_DAY or first is None or not self._may(command):
+            return OTHER_TOKEN
+        return None if first.outcome is Outcome.DENIED else first
+
+    def _refuse_post(self, command: Command, entry_index: int) -> Answer:
+        """Answer NO_SPACE without a new row, or clients that keep posting would fill the reserve of the disks.
+
+        The key stays free for a retry. If the session has no row either, `refused_index` keeps the refusal true.
+        """
+        answer = Answer(Outcome.NO_SPACE, position_at(entry_index, 0))
+        if command.number > 1:
+            self.sessions.remember(command.session, command.number, answer, command.proof)
+        else:
+            self.refused_index = entry_index
+        return answer
+
+    def _may_have_been_refused(self, first: Command) -> bool:
+        """Return whether the first write of a session can be a late copy of a post that got NO_SPACE."""
+        return first.since < self.refused_index and isinstance(first.write, Post) and bool(first.write.texts)
 
     def _may(self, command: Command) -> bool:
         """Return whether the sender of this command may make its write.

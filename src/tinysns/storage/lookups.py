@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from tinysns.domain.paging import MAX_PAGE_USERS
 from tinysns.domain.posts import StoredPost
-from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES
 from tinysns.storage import pages
 from tinysns.storage.schema import FOREVER
+from tinysns.storage.session_rows import EXPIRED_INDEX
 from tinysns.storage.views import ReadView, Source, Views
 
 
@@ -228,7 +228,6 @@ def _digest(view: ReadView) -> str:
 
     Never add a table or a column, because releases must agree. The masters' own comparison covers all (parts.py).
     """
-    first_alive = view.applied_index - SESSION_LIFETIME_ENTRIES
     tables: list[Iterable[tuple[str | int | bytes, ...]]] = [
         view.database.execute("SELECT name, since FROM users ORDER BY name"),
         view.database.execute("SELECT user, target, since, until FROM follows ORDER BY user, target, since"),
@@ -237,8 +236,8 @@ def _digest(view: ReadView) -> str:
             (view.gone_position(),),
         ),
         view.database.execute(
-            "SELECT session, last, used_index, answers, owner FROM sessions WHERE used_index >= ? ORDER BY session",
-            (first_alive,),
+            "SELECT session, last, used_index, answers, owner FROM sessions"
+            f" WHERE used_index > {EXPIRED_INDEX} ORDER BY session"
         ),
         view.database.execute("SELECT name, token_sha256 FROM accounts ORDER BY name"),
     ]

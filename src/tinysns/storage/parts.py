@@ -16,8 +16,8 @@ from tinysns.domain import levels
 from tinysns.domain.comparison import MIN_SLICE_ROWS, Cursor, Digest
 from tinysns.domain.positions import end_of
 from tinysns.domain.posts import StoredPost
-from tinysns.domain.writes import SESSION_LIFETIME_ENTRIES
 from tinysns.storage.schema import FOREVER, POST_KEY, POST_VALUES, lacks_post_keys
+from tinysns.storage.session_rows import EXPIRED_INDEX
 from tinysns.storage.views import ReadView
 
 # One statement joins the values of many rows, because a step for each row would wait for the GIL each time. If a joined
@@ -41,7 +41,7 @@ _JOINED = {
 }
 # Masters delete the rows of expired posts and sessions at different times.
 _KEPT_POST = "+position > (SELECT gone_position FROM meta)"
-_LIVE_SESSION = f"used_index >= (SELECT applied_index FROM meta) - {SESSION_LIFETIME_ENTRIES}"
+_LIVE_SESSION = f"used_index > {EXPIRED_INDEX}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +81,7 @@ PARTS = {
         Part("posts", POST_KEY, POST_VALUES, _KEPT_POST, added=tuple(StoredPost._field_defaults)),
         Part("deletions", ("number",), ("entry", "author", "position")),
         Part("sessions", ("session",), ("last", "used_index", "answers", "owner"), _LIVE_SESSION),
+        Part("ticks", ("number",), ("entry",)),
         Part("follows", ("target", "user", "since"), where=f"until = {FOREVER}", index="followers"),
         Part("follows", ("user", "until", "target", "since"), index="followed"),
         Part("posts", POST_KEY, where=_KEPT_POST, index="post_keys"),

@@ -44,10 +44,15 @@ _FORGOTTEN_INDEX = "forgotten_index INTEGER NOT NULL DEFAULT 0"
 _RETENTION = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("gone_position", "mark_position", "marked_posts"))
 # Earlier releases ignore these columns, the limit and the level. So they need no new schema version.
 _NOTES = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("swept_position", "user_count"))
+FIRST_SESSION = -1 << 63
+_OF_SESSIONS = (
+    *(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("refused_index", "swept_index")),
+    f"swept_session INTEGER NOT NULL DEFAULT {FIRST_SESSION}",
+)
 _OWNER = "owner BLOB NOT NULL DEFAULT x''"
 ADDED_COLUMNS = {"sessions": (_OWNER,), "posts": tuple(map(_post_column, StoredPost._field_defaults))}
 """The definitions of the columns that older data lacks, by table. `complete_schema` has those of meta."""
-FIRST_VERSIONS = {"accounts": 3, "deletions": 4}
+FIRST_VERSIONS = {"accounts": 3, "deletions": 4, "ticks": 6}
 """The tables that older data lacks, each with the version or level from which a database always has it."""
 _ACCOUNTS = """
 CREATE TABLE IF NOT EXISTS accounts(
@@ -65,6 +70,7 @@ CREATE TABLE IF NOT EXISTS deletions(
 CREATE INDEX IF NOT EXISTS deleted_by_entry ON deletions(entry);
 CREATE INDEX IF NOT EXISTS deleted_by_author ON deletions(author, entry, position)
 """
+_TICKS = "CREATE TABLE IF NOT EXISTS ticks(number INTEGER PRIMARY KEY, entry INTEGER NOT NULL)"
 # Timelines need the follows that end after a cursor, and must not read the others. Earlier releases can also open a
 # state with this index, so it needs no new schema version.
 _FOLLOWED = "CREATE INDEX IF NOT EXISTS followed ON follows(user, until)"
@@ -78,11 +84,13 @@ _COUNT_USERS = "CREATE TRIGGER count_users AFTER INSERT ON users BEGIN UPDATE me
 _TABLES = f"""
 -- One row. applied_index: the last applied log entry; it changes in the same transaction as the data.
 -- installed_index: the log index of the snapshot from which this file began; 0 if it began empty.
--- forgotten_index: sessions that were last used up to this entry may have been dropped, because there were too many.
+-- forgotten_index: sessions that were last used up to this entry have expired, and their rows are deleted gradually.
 -- gone_position: posts up to it have expired, and their rows are deleted gradually; 0: all posts are kept.
 -- mark_position: the next gone_position, once enough posts follow it. marked_posts counts these posts.
 -- limit_posts: the retention limit of the cluster; 0 or {FOREVER}: none; {UNKNOWN_LIMIT}: not known yet.
 -- swept_position: rows up to it are deleted. level: the features that all members can apply.
+-- refused_index: the last entry that has refused a post for lack of space without storing the answer.
+-- swept_index: forgotten_index after the last round of deleting expired sessions. The next goes on at swept_session.
 CREATE TABLE meta(
   id INTEGER PRIMARY KEY CHECK (id = 1),
   cluster_id TEXT NOT NULL,
@@ -92,7 +100,8 @@ CREATE TABLE meta(
   {", ".join(_RETENTION)},
   limit_posts INTEGER NOT NULL DEFAULT 0,
   {", ".join(_NOTES)},
-  level INTEGER NOT NULL DEFAULT {levels.NEWEST}
+  level INTEGER NOT NULL DEFAULT {levels.NEWEST},
+  {", ".join(_OF_SESSIONS)}
 );
 
 -- since: position (log entry << 16 | number in the entry) of the first login.
@@ -121,6 +130,7 @@ CREATE TABLE posts(
 ) WITHOUT ROWID;
 {_POST_KEYS};
 
+-- Sessions and idempotency keys.
 -- session: the 64 bits as a signed number. last: the number of its last executed write, made by log entry used_index.
 -- answers: of the last writes, oldest first, 8 bytes each, little-endian: position << 4 | outcome.
 -- owner: the SHA-256 of the token that its first write came with; empty: none did.
@@ -131,6 +141,9 @@ CREATE TABLE sessions(
   answers BLOB NOT NULL,
   {_OWNER}
 );
+
+-- The log entries that have counted the minutes of the last day.
+{_TICKS};
 
 -- Registered names, and the SHA-256 of their tokens. Anyone can use the other names.
 {_ACCOUNTS};
@@ -243,12 +256,13 @@ def complete_schema(database: sqlite3.Connection) -> None:
     # The level comes before the limit, which shows the release, so that an interrupted call finds the same one again.
     level = levels.REMOVALS if "limit_posts" in columns_of(database, "meta") else levels.OLDEST
     by_release = (f"level INTEGER NOT NULL DEFAULT {level}", f"limit_posts INTEGER NOT NULL DEFAULT {UNKNOWN_LIMIT}")
-    of_meta = (("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION, *by_release, *_NOTES))
+    of_meta = (("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION, *by_release, *_NOTES, *_OF_SESSIONS))
     of_others = ((table, column) for table, columns in ADDED_COLUMNS.items() for column in columns)
     for table, column in (*of_meta, *of_others):
         if column.split()[0] not in columns_of(database, table):
             database.execute(f"ALTER TABLE {table} ADD COLUMN {column}")
     database.execute(_ACCOUNTS)
+    database.execute(_TICKS)
     database.execute(_FOLLOWED)
     database.executescript(_DELETIONS)
     if not _number(database, "SELECT count(*) FROM sqlite_master WHERE name = 'count_users'"):

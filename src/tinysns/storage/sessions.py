@@ -1,16 +1,24 @@
 """The session table: the next number of each session, and its last answers (domain/writes.py).
 
-No answer may depend on when a session is dropped. Members must give the same answers even if they apply the log in
+An idempotency key is a session too. The table is on disk, and memory holds only the records that were used recently.
+
+No answer may depend on when an expired row is deleted. Members must give the same answers even if they apply the log in
 other batches, or restart in between.
 """
 
 import struct
-from collections import OrderedDict
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from tinysns.domain.positions import position_at
-from tinysns.domain.writes import MAX_SESSIONS, SESSION_LIFETIME_ENTRIES, SESSION_WINDOW, Answer, Outcome
+from tinysns.domain.writes import SESSION_WINDOW, Answer, Outcome
+from tinysns.storage.facts import Facts
+from tinysns.storage.session_limit import LIFETIME_ENTRIES, SessionLimit
 
+OTHER_TOKEN = Answer(Outcome.DENIED)
+"""The answer for a session that another token has begun."""
+
+_CACHED_RECORDS = 10_000
 _OUTCOME_BITS = 4
 _OUTCOME_MASK = (1 << _OUTCOME_BITS) - 1
 if max(Outcome) > _OUTCOME_MASK:  # checked at the import, because an error in `remember` would crash every member
@@ -34,96 +42,83 @@ class SessionRecord:
 
 
 class Sessions:
-    """All sessions, least recently used first. Their age is counted in log entries."""
+    """All sessions. Call `begin_entry` before the commands of each log entry."""
 
-    def __init__(self) -> None:
-        self._sessions: OrderedDict[int, SessionRecord] = OrderedDict()
+    def __init__(self, look_up: Callable[[int], SessionRecord | None]) -> None:
+        self._records = Facts(look_up, _CACHED_RECORDS)
+        self._entry_index = self._expired_index = 0
+        self.changed: dict[int, SessionRecord | None] = {}
+        """The records to write with the next commit; None: delete the row."""
         self.forgotten_index = 0
-        """Sessions that were last used up to this entry may have been dropped, because there were too many."""
+        """Sessions that were last used up to this entry have expired."""
+        self.limit: SessionLimit | None = None
+        """Set below the level WHOLE_DAY."""
 
-    def __getitem__(self, session: int) -> SessionRecord:
-        return self._sessions[session]
+    def begin_entry(self, entry_index: int) -> None:
+        self._entry_index, self._expired_index = entry_index, self.forgotten_index
+        if self.limit:
+            self._expired_index = max(self.forgotten_index, entry_index - LIFETIME_ENTRIES - 1)
 
-    def __len__(self) -> int:
-        return len(self._sessions)
-
-    def load(self, session: int, record: SessionRecord) -> None:
-        """Add a session from disk. Call this in the order of `used_index`."""
-        self._sessions[session] = record
-
-    def recall(self, session: int, number: int, entry_index: int, since: int = 0, proof: bytes = b"") -> Answer | None:
+    def recall(self, session: int, number: int, since: int, proof: bytes) -> Answer | None:
         """Return the answer to a write that must not be executed, or None if it is the next one to execute."""
-        record = self._sessions.get(session)
-        if record is None or is_expired(record.used_index, entry_index):
-            return self._recall_unknown(number, entry_index, since)
+        record = self._records[session]
+        if record is None or record.used_index <= self._expired_index:
+            return self._recall_unknown(number, since)
         if record.owner != proof:
-            return Answer(Outcome.DENIED)
+            return OTHER_TOKEN
         if number == record.last + 1:
             return None
         if number > record.last:
             return Answer(Outcome.GAP, expected=record.last + 1)
         offset = len(record.answers) - _ANSWER.size * (record.last - number + 1)
-        if offset < 0:
-            return Answer(Outcome.SESSION_EXPIRED)
-        (packed,) = _ANSWER.unpack_from(record.answers, offset)
-        return Answer(Outcome(packed & _OUTCOME_MASK), packed >> _OUTCOME_BITS)
+        return _unpack(record.answers, offset) if offset >= 0 else Answer(Outcome.SESSION_EXPIRED)
 
-    def remember(self, session: int, number: int, entry_index: int, answer: Answer, proof: bytes = b"") -> None:
+    def answer_of_key(self, session: int) -> Answer | None:
+        """Return the answer of a known session, whichever token asks, or None if it has more than a key's one write."""
+        record = self._records[session]
+        return _unpack(record.answers, 0) if record and record.last == 1 else None
+
+    def remember(self, session: int, number: int, answer: Answer, proof: bytes) -> None:
         """Store the answer to an executed write. Number 1 begins a session, or an expired one again."""
         packed = _ANSWER.pack(answer.position << _OUTCOME_BITS | answer.outcome)
-        record = self._sessions.get(session)
-        if number == 1 or record is None:
-            self._sessions[session] = SessionRecord(number, entry_index, packed, proof)
+        if number == 1 or (record := self._records[session]) is None:
+            record = self._records[session] = SessionRecord(number, self._entry_index, packed, proof)
         else:
             record.last = number
-            record.used_index = entry_index
+            record.used_index = self._entry_index
             record.answers = (record.answers + packed)[-_ANSWER.size * SESSION_WINDOW :]
-        self._sessions.move_to_end(session)
+        self.changed[session] = record
+        if self.limit:
+            self.limit.use(session, self._entry_index)
 
-    def drop_excess(self) -> list[int]:
-        """Drop the least recently used sessions beyond MAX_SESSIONS, and return them. Call this after each entry.
+    def expired(self, *, never_executed: bool) -> Answer:
+        """Return the answer to a write whose session is unknown and does not begin."""
+        return Answer(Outcome.SESSION_EXPIRED, position_at(self._entry_index, 0), expected=int(never_executed))
 
-        Sessions that the same entry used last are dropped together, because their order is not stored.
-        """
-        forgotten: list[int] = []
-        left = len(self._sessions)
-        for session, record in self._sessions.items():
-            if left <= MAX_SESSIONS and record.used_index > self.forgotten_index:
-                break
-            self.forgotten_index = record.used_index
-            forgotten.append(session)
-            left -= 1
-        self._drop(forgotten)
-        return forgotten
+    def drop_excess(self, limit: SessionLimit) -> None:
+        dropped, self.forgotten_index = limit.drop_excess(self.forgotten_index)
+        for session in dropped:
+            self.changed[session] = self._records[session] = None
 
-    def drop_expired(self, entry_index: int, limit: int) -> list[int]:
-        """Drop up to `limit` expired sessions, and return them. No answer depends on when this is called."""
-        forgotten: list[int] = []
-        for session, record in self._sessions.items():
-            if len(forgotten) == limit or not is_expired(record.used_index, entry_index):
-                break
-            forgotten.append(session)
-        self._drop(forgotten)
-        return forgotten
+    def end_limit(self) -> None:
+        """Let only ticks expire sessions after this entry. Those that have expired stay so."""
+        self.forgotten_index, self.limit = max(self.forgotten_index, self._expired_index), None
 
-    def _recall_unknown(self, number: int, entry_index: int, since: int) -> Answer | None:
-        if not since:  # written by an earlier release, whose rule applies
+    def committed(self) -> None:
+        """Call this when `changed` is stored."""
+        self.changed.clear()
+        self._records.committed()
+
+    def _recall_unknown(self, number: int, since: int) -> Answer | None:
+        if not since:  # a key, or a write of an earlier release, whose rule applies
             return None if number == 1 else Answer(Outcome.SESSION_EXPIRED)
-        # Every session that was used after this entry is known.
-        complete_since = max(self.forgotten_index, entry_index - SESSION_LIFETIME_ENTRIES - 1)
-        never_executed = since >= complete_since
-        if never_executed and number == 1:
-            return None
-        return Answer(Outcome.SESSION_EXPIRED, position_at(entry_index, 0), expected=int(never_executed))
-
-    def _drop(self, sessions: list[int]) -> None:
-        for session in sessions:
-            del self._sessions[session]
+        never_executed = since >= self._expired_index  # every session that was used after that entry is known
+        return None if never_executed and number == 1 else self.expired(never_executed=never_executed)
 
 
-def is_expired(used_index: int, entry_index: int) -> bool:
-    """Return whether a session that was last used by entry `used_index` has expired at entry `entry_index`."""
-    return used_index + SESSION_LIFETIME_ENTRIES < entry_index
+def _unpack(answers: bytes, offset: int) -> Answer:
+    (packed,) = _ANSWER.unpack_from(answers, offset)
+    return Answer(Outcome(packed & _OUTCOME_MASK), packed >> _OUTCOME_BITS)
 
 
 def are_answers(answers: bytes | None) -> bool:

@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1ftinysns/wire/v1/retention.proto\x12\ntinysns.v1\"J\n\x06\x45xpiry\x12\x12\n\nkeep_posts\x18\x65 \x01(\x04\x12\x15\n\rgone_position\x18\x66 \x01(\x04\x12\x15\n\rmark_position\x18g \x01(\x04\",\n\x08\x44\x65letion\x12\x0e\n\x06\x61uthor\x18o \x01(\t\x12\x10\n\x08position\x18p \x01(\x04\"/\n\tLevelRise\x12\r\n\x05level\x18y \x01(\r\x12\x13\n\x0blimit_posts\x18z \x01(\x04\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1ftinysns/wire/v1/retention.proto\x12\ntinysns.v1\"J\n\x06\x45xpiry\x12\x12\n\nkeep_posts\x18\x65 \x01(\x04\x12\x15\n\rgone_position\x18\x66 \x01(\x04\x12\x15\n\rmark_position\x18g \x01(\x04\",\n\x08\x44\x65letion\x12\x0e\n\x06\x61uthor\x18o \x01(\t\x12\x10\n\x08position\x18p \x01(\x04\"/\n\tLevelRise\x12\r\n\x05level\x18y \x01(\r\x12\x13\n\x0blimit_posts\x18z \x01(\x04\"\x17\n\x04Tick\x12\x0f\n\x06number\x18\x83\x01 \x01(\x04\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -37,4 +37,6 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_DELETION']._serialized_end=167
   _globals['_LEVELRISE']._serialized_start=169
   _globals['_LEVELRISE']._serialized_end=216
+  _globals['_TICK']._serialized_start=218
+  _globals['_TICK']._serialized_end=241
 # @@protoc_insertion_point(module_scope)

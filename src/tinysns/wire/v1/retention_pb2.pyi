@@ -29,3 +29,9 @@ class LevelRise(_message.Message):
     level: int
     limit_posts: int
     def __init__(self, level: _Optional[int] = ..., limit_posts: _Optional[int] = ...) -> None: ...
+
+class Tick(_message.Message):
+    __slots__ = ("number",)
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    def __init__(self, number: _Optional[int] = ...) -> None: ...

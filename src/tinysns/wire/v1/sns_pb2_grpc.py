@@ -29,8 +29,9 @@ class SnsStub:
     """Every master accepts every call. Use proto/service_config.json for failover and retries (docs/grpc.md). A call
     without a deadline waits up to 10 s for a leader.
 
-    Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. Calls with the same key,
-    arguments and token take effect once, and get the same reply or rejection from every master.
+    Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. For 24 hours, calls with
+    the same key and arguments take effect once, and get the same reply or rejection from every master. Only NO_SPACE, and
+    DENIED for another token, leave the key free.
     """
 
     def __init__(self, channel):
@@ -125,8 +126,9 @@ class SnsServicer:
     """Every master accepts every call. Use proto/service_config.json for failover and retries (docs/grpc.md). A call
     without a deadline waits up to 10 s for a leader.
 
-    Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. Calls with the same key,
-    arguments and token take effect once, and get the same reply or rejection from every master.
+    Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. For 24 hours, calls with
+    the same key and arguments take effect once, and get the same reply or rejection from every master. Only NO_SPACE, and
+    DENIED for another token, leave the key free.
     """
 
     def Login(self, request, context):
@@ -364,8 +366,9 @@ class Sns:
     """Every master accepts every call. Use proto/service_config.json for failover and retries (docs/grpc.md). A call
     without a deadline waits up to 10 s for a leader.
 
-    Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. Calls with the same key,
-    arguments and token take effect once, and get the same reply or rejection from every master.
+    Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. For 24 hours, calls with
+    the same key and arguments take effect once, and get the same reply or rejection from every master. Only NO_SPACE, and
+    DENIED for another token, leave the key free.
     """
 
     @staticmethod
