@@ -13,7 +13,9 @@ from tests import certificates
 from tests.cli.conftest import Sns
 from tests.cli.terminal import errors
 from tests.client.double import Service
-from tinysns.cli import client_config, lines, tokens
+from tinysns.cli import client_config, lines
+from tinysns.cli.token_files import Cluster, store
+from tinysns.cli.tokens import Tokens
 from tinysns.domain.writes import Login
 from tinysns.runtime.text_files import read_certificates
 
@@ -160,10 +162,10 @@ def test_settings_certificates_and_tokens_are_read(form: Form, config: Path, ca:
     copy = config.with_name("ca.pem")
     copy.write_bytes(saved(f"# für Zoë\n{ca.read_text()}", form))
     config.write_bytes(saved(f'# für Zoë\nrouters = ["localhost:3016"]\nca = "{copy}"\n', form))
-    tokens._path("ada").write_bytes(saved("secret\n", form))
+    store(Cluster.at((), ca), "ada", "").write_bytes(saved("secret\n", form))
     assert client_config.endpoints(()) == (("localhost:3016",), copy)
     assert read_certificates(copy).endswith(ca.read_bytes())
-    assert tokens.find("ada") == "secret"
+    assert Tokens(client_config.endpoints(()), "ada").likely == "secret"
 
 
 @pytest.mark.parametrize(
@@ -192,6 +194,6 @@ def test_other_unusable_files_are_named_with_the_cause(config: Path, ca: Path, m
     monkeypatch.setenv("SNS_CA", str(binary))
     with pytest.raises(client_config.SettingsMissing, match=f"{binary}.*expected a PEM file"):
         client_config.endpoints(["10.0.0.1:3016"])
-    tokens._path("ada").write_text("two\nlines")
+    config.with_name("tinysns").joinpath("tokens/ada.token").write_text("two\nlines")
     with pytest.raises(client_config.SettingsMissing, match=r"ada\.token: a token has only printable"):
-        tokens.find("ada")
+        Tokens(client_config.Endpoints((), ca), "ada")

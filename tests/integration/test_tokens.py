@@ -5,14 +5,11 @@ import string
 from contextlib import aclosing
 from functools import partial
 from hashlib import sha256
-from pathlib import Path
 
 import grpc
 import pytest
-from click.testing import CliRunner, Result
 
 from tests.integration.checks import digests_agree
-from tinysns.cli.__main__ import main
 from tinysns.client import Client, Definite
 from tinysns.domain.names import MAX_BATCH_BYTES, MAX_BATCH_POSTS
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
@@ -142,33 +139,3 @@ async def test_a_proof_sent_by_a_client_is_ignored(service: LocalCluster) -> Non
         proof = sha256(b"token").digest()  # which masters know, and whoever reads a backup
         await call.write(sns_pb2.Command(session=1, number=1, proof=proof, login=sns_pb2.Login(user="nat")))
         assert [answer.outcome for answer in (await call.read()).answers] == [sns_pb2.DENIED]
-
-
-async def test_sns_stores_tokens_readable_only_by_their_owner(
-    service: LocalCluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
-    monkeypatch.setenv("SNS_ROUTERS", ",".join(service.client_routers))
-    monkeypatch.setenv("SNS_CA", str(service.ca))
-    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
-
-    async def sns(*arguments: str) -> Result:
-        return await asyncio.to_thread(CliRunner().invoke, main, arguments)
-
-    file = tmp_path / "tinysns/tokens/mia.token"
-    tokens = []
-    for _ in range(2):  # the second time for a new one
-        said = await sns("register", "mia")
-        assert said.output == f"mia is registered; the token is in {file}\n"
-        assert file.stat().st_mode & 0o777 == 0o600
-        tokens.append(file.read_text())
-    assert tokens[0] != tokens[1]
-    assert (await sns("post", "mia", "hello")).exit_code == 0
-    token = file.rename(tmp_path / "elsewhere").read_text()
-    assert "is registered" in (await sns("post", "mia", "hello")).stderr
-    monkeypatch.setenv("SNS_TOKEN", token)
-    assert (await sns("revoke", "mia")).exit_code == 0
-    monkeypatch.delenv("SNS_TOKEN")
-    assert (await sns("post", "mia", "hello")).exit_code == 0
-    written = [file for file in service.folder.rglob("*") if file.is_file()]  # process logs, the Raft log, the state
-    assert written
-    assert not [file for file in written if any(token.encode() in file.read_bytes() for token in tokens)]

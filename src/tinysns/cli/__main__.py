@@ -11,6 +11,7 @@ import click
 import tinysns.runtime.grpc_defaults  # noqa: F401  # before gRPC
 from tinysns import __version__
 from tinysns.cli import (
+    accounts,
     client_config,
     deleting,
     inspecting,
@@ -20,7 +21,6 @@ from tinysns.cli import (
     play,
     read_commands,
     running,
-    tokens,
 )
 from tinysns.runtime import stdio
 
@@ -92,31 +92,6 @@ async def login(client: "Client", user: str) -> None:
 
     answer = await client.session().login(user)
     click.echo(welcome(user, answer.outcome))
-
-
-@main.command()
-@options.user
-@options.tls_router
-@running.with_client
-async def register(client: "Client", user: str) -> None:
-    """Protect the name USER with a token. Needs TLS.
-
-    Commands read the token from $XDG_CONFIG_HOME/tinysns/tokens; on other machines, set SNS_TOKEN. Register again to
-    rotate it.
-    """
-    await client.session().register(user, tokens.prepare(user))
-    click.echo(f"{user} is registered; the token is in {tokens.keep(user)}")
-
-
-@main.command()
-@options.user
-@options.tls_router
-@running.with_client
-async def revoke(client: "Client", user: str) -> None:
-    """Unregister USER. Its token stops working, and anyone can use the name."""
-    await client.session().register(user, "")
-    tokens.delete(user)
-    click.echo(f"{user} is not registered; anyone can use the name")
 
 
 @main.command()
@@ -298,7 +273,7 @@ def help_(context: click.Context, command: str | None) -> None:
     main.main([command, "--help"] if command else ["--help"], context.find_root().info_name)
 
 
-_GROUPS = (*read_commands.COMMANDS, *inspecting.COMMANDS, *members.COMMANDS)
+_GROUPS = (*accounts.COMMANDS, *read_commands.COMMANDS, *inspecting.COMMANDS, *members.COMMANDS)
 for _command in (*_GROUPS, deleting.delete, play.play, lesson.lesson):
     main.add_command(_command)
 for _command in main.commands.values():

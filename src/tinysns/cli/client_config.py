@@ -28,13 +28,6 @@ def endpoints(given: Sequence[str]) -> Endpoints:
         raise SettingsMissing(str(e)) from None
 
 
-def check_tls(context: click.Context, _: click.Parameter, given: Sequence[str]) -> Sequence[str]:
-    """Check --router of a command that sends a token. Raise click.UsageError if no CA certificate is configured."""
-    if not context.resilient_parsing and endpoints(given).ca is None:
-        raise click.UsageError("tokens need TLS: set SNS_CA to the file with the service's CA certificate")
-    return given
-
-
 def host_settings(file: Path, kind: type[T], advice: str = "") -> T:
     """Read the settings of a process on this host. Raise click.ClickException, with `advice` for other machines."""
     from tinysns.runtime.settings import SettingsError, load  # slow to import

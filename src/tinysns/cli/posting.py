@@ -12,7 +12,7 @@ from itertools import islice
 import click
 
 from tinysns.cli.lines import Line
-from tinysns.client import Client, Definite, Indefinite, SnsError, Unreachable
+from tinysns.client import Client, SnsError
 from tinysns.client.low_level import writes_of
 from tinysns.client.pipeline import PostPipeline
 
@@ -33,9 +33,9 @@ async def post_lines(client: Client, user: str, lines: AsyncIterator[list[Line]]
                 raise problem
         return await pipeline.finish()
     except SnsError as e:
-        kind = Unreachable if isinstance(e, Unreachable) else Definite if e.definite else Indefinite
         sent.settle(pipeline.posted)
-        raise kind(f"{e}; {sent.progress(e.definite)}") from None
+        e.args = (f"{e}; {sent.progress(e.definite)}",)
+        raise
     except asyncio.CancelledError:  # Ctrl-C: report the progress before the process ends
         sent.settle(pipeline.posted)
         click.echo(f"sns: interrupted; {sent.progress(not sent.in_flight)}", err=True)
