@@ -136,7 +136,7 @@ def test_the_commands_of_the_user_guide_work(playground: Playground) -> None:
     examples = [code for code in inline_code(USING) if re.match(r"sns \w+ (ann|bob|cora|bash)", code)]
     commands = [*blocks(USING), "sns unfollow bob ann", *dict.fromkeys(examples), "sns follow bob ann"]
     output = playground.user.paste("\n".join(commands))
-    assert f"the token is in {playground.user.home}/.config/tinysns/tokens/cora.token" in output
+    assert re.search(rf"the token is in {playground.user.home}/.config/tinysns/tokens/\w+/cora\.", output)
     assert "followers: bob\n" in output
 
 

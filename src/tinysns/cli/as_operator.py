@@ -9,7 +9,7 @@ import click
 import msgspec
 
 from tinysns.cli import client_config
-from tinysns.client import Client, Unreachable
+from tinysns.client import Client, Reason, Refusal, Unreachable
 from tinysns.client.waits import ignore_wait
 from tinysns.rpc.channels import Opener, open_channel
 from tinysns.rpc.tls import MASTER, OPERATOR, opener_to_members
@@ -46,6 +46,12 @@ async def client(routers: tuple[str, ...]) -> AsyncIterator[Client]:
         if {*endpoints.routers}.isdisjoint((*here.routers, *here.tls_routers)):
             remedy = "so omit --router and unset SNS_ROUTERS, or run this on a host of the other cluster"
             e.args = (f"{e}; --operator works only for the cluster of {client_config.CONFIG}, {remedy}",)
+        raise
+    except Refusal as e:
+        if e.reason is Reason.DENIED and here.tls:  # only a master of release 0.9.0 denies an operator
+            e.args = (
+                "a master of an earlier release ignores --operator; deploy, and run playbooks/finish_upgrade.yml",
+            )
         raise
 
 
