@@ -153,7 +153,7 @@ async def test_lists_that_exceed_a_message_are_not_read(
     assert len((await calls[-1]).info) == 2
 
 
-async def test_a_list_that_fits_into_no_message_has_as_many_names_as_fit(
+async def test_a_list_that_fits_into_no_message_has_as_many_names_as_fit_and_says_so(
     master: Member, port: Port, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     users = [
@@ -169,14 +169,16 @@ async def test_a_list_that_fits_into_no_message_has_as_many_names_as_fit(
     for user in users[1:]:
         await master.follow(user, "a")
     monkeypatch.setattr("tinysns.storage.lookups.MAX_PAGE_USERS", 2)
-    for max_bytes in (*range(6, 80), 200, 271, 272):
+    monkeypatch.setattr(course_backend, "CUT_NOTE", ". .")
+    for max_bytes in (*range(16, 80), 200, 271, 272):
         for module in (queries, course_backend):
             monkeypatch.setattr(module, "MAX_MESSAGE_BYTES", max_bytes)
         reply = await port.call("List", "a")
         assert reply.ByteSize() <= max_bytes
         for names in (reply.all_users, reply.followers):
-            assert names == users[: max(1, len(names))]
-        assert all(reply.ByteSize() + 2 + len(name) > max_bytes for name in users[len(reply.all_users) :][:1])
+            assert names in (users, [*users[: max(1, len(names) - 1)], ". ."])
+        missing = [name for name in users if name not in reply.all_users]
+        assert all(reply.ByteSize() + 2 + len(name) > max_bytes for name in missing[:1])
     assert (reply.all_users, reply.followers) == (users, users)
 
 

@@ -24,6 +24,8 @@ from tinysns.wire.csce438.sns_pb2 import ListReply, MapReply
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 _FULL_SECONDS = 0.05  # pause before a write is tried again on a full master
+# The last entry of a list that was cut. Course clients print it, whereas they hide the text of an error status.
+CUT_NOTE = "... (incomplete: the other names do not fit into a reply of 4 MiB)"
 
 
 class LocalService:
@@ -115,20 +117,21 @@ def _listed(lookups: Lookups, interface: Interface, user: str) -> bytes:
 
 def _fitted(users: bytes, followers: bytes) -> bytes:
     """Join the serialised lists, with as many names as fit into a message. If both are long, each gets half of it."""
-    followers = _shortened(followers, max(MAX_MESSAGE_BYTES // 2, MAX_MESSAGE_BYTES - len(users)))
-    return _shortened(users, MAX_MESSAGE_BYTES - len(followers)) + followers
+    max_bytes = max(MAX_MESSAGE_BYTES // 2, MAX_MESSAGE_BYTES - len(users))
+    followers = _shortened(followers, max_bytes, ListReply(followers=[CUT_NOTE]))
+    return _shortened(users, MAX_MESSAGE_BYTES - len(followers), ListReply(all_users=[CUT_NOTE])) + followers
 
 
-def _shortened(names: bytes, max_bytes: int) -> bytes:
-    """Cut a serialised list between two names, without parsing it.
+def _shortened(names: bytes, max_bytes: int, note: ListReply) -> bytes:
+    """Cut a serialised list between two names, without parsing it, and end it with `note`.
 
     Each name follows two bytes: the tag of its field, and its length. The length can equal the tag, but no character of
     a name can.
     """
     if len(names) <= max_bytes:
         return names
-    tag = names[:1]
-    return names[: names.rindex(tag, 0, max_bytes + 1)].removesuffix(tag)
+    tag, end = names[:1], note.SerializeToString()
+    return names[: names.rindex(tag, 0, max_bytes - len(end) + 1)].removesuffix(tag) + end
 
 
 def _map_reply(neighbours: Mapping[str, Neighbours]) -> bytes:
