@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import sys
+import time
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -20,6 +21,7 @@ from tinysns.client import Definite
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.local.ports import free_ports
 from tinysns.runtime import recent_log
+from tinysns.runtime.settings import SlaveSettings, load
 
 pytestmark = [pytest.mark.cluster, pytest.mark.programs]
 
@@ -146,6 +148,11 @@ def test_one_host_shows_the_logs_of_all_and_names_missing_hosts(service: LocalCl
     assert [line["at"] for line in lines] == sorted(line["at"] for line in lines)
     only = logs(service, "--host", "h1", "--since", "1d")
     assert {json.loads(line)["host"] for line in only.stdout.splitlines()} == {"h1"}
+    assert "complete only since" not in only.stderr
+    runtime = load(service.folder / "h1/slave.toml", SlaveSettings).runtime
+    for _ in range(70):
+        recent_log.write(runtime, recent_log.Entry(time.time(), "slave", 1, "INFO", "x" * 1000))
+    assert "the recent log of h1 is complete only since" in logs(service, "--host", "h1").stderr
     service.kill("h3")
     alone = logs(service)
     assert alone.returncode == 3

@@ -139,6 +139,8 @@ async def test_completion_fetches_only_names_with_the_typed_prefix(
     monkeypatch.setenv("SNS_CA", str(service.ca))
     for typed, expected in ((f"{tag}b", fans[1:4]), ("no name\udcff", [])):
         assert await asyncio.to_thread(completing.users, click.Context(main), None, typed) == expected
+    monkeypatch.setattr(completing, "_MAX_NAMES", 2)
+    assert await asyncio.to_thread(completing.users, click.Context(main), None, f"{tag}b") == [], "too many names match"
     monkeypatch.setattr(name_cache, "_MAX_NAMES", 3)
     async with service.client() as client:
         names = name_cache.Names(client, tag)

@@ -16,7 +16,7 @@ if TYPE_CHECKING:  # the real import would slow down --help
     import grpc
 
 _ANSWER_SECONDS = 0.2
-_MAX_NAMES = 200
+_MAX_NAMES = 200  # if more match, none is offered: Tab would insert the common beginning of only some of them
 
 
 def users(ctx: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
@@ -67,7 +67,8 @@ def _names(master: "grpc.Channel", prefix: str) -> list[str]:
     if not prefix.isascii():  # no name is, and it may not even be UTF-8
         return []
     page = master.unary_unary("/tinysns.v1.Sns/GetUsers", UsersRequest.SerializeToString, UserPage.FromString)
-    return list(page(UsersRequest(prefix=prefix, limit=_MAX_NAMES), timeout=_ANSWER_SECONDS).users)
+    found = page(UsersRequest(prefix=prefix, limit=_MAX_NAMES), timeout=_ANSWER_SECONDS)
+    return [] if found.more else list(found.users)
 
 
 def _channel(address: str, role: str, endpoints: client_config.Endpoints) -> "grpc.Channel":

@@ -42,6 +42,8 @@ def span_seconds(text: str) -> int:
 async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tuple[list[LogLine], list[str]]:
     """Return all lines, oldest first, and an error for each host that did not answer.
 
+    Print a note for each host whose recent log does not reach back far enough.
+
     `hosts`: the hosts to query; empty: all.
     Raise click.ClickException if the folder `config` does not have the settings of a host.
     """
@@ -57,6 +59,9 @@ async def collect(config: Path, hosts: Sequence[str], ago_seconds: float) -> tup
         except Unreachable as e:
             missing.append(f"{host} is missing: {e}")
             return []
+        if (begin := recent_log.complete_since(entries)) > since:
+            advice = "for earlier lines, use journalctl there, or playbooks/collect_logs.yml"
+            click.echo(f"sns: the recent log of {host} is complete only since {_clock(begin)}; {advice}", err=True)
         return [LogLine(host, entry) for entry in entries if entry.at >= since]
 
     found = await asyncio.gather(*map(ask, hosts or slaves))
@@ -69,6 +74,9 @@ def shown(line: LogLine, as_json: bool) -> str:
     if as_json:
         fields = to_builtins(entry.event)  # null: the line reports no event
         return json.dumps({"host": line.host, **asdict(entry), "text": entry.sentence, "fields": fields})
-    clock = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(entry.at))
-    text = f"{clock}.{int(entry.at % 1 * 1000):03} {line.host} {entry.kind}: {entry.sentence}"
+    text = f"{_clock(entry.at)}.{int(entry.at % 1 * 1000):03} {line.host} {entry.kind}: {entry.sentence}"
     return click.style(text, fg=_COLOURS.get(entry.level))
+
+
+def _clock(at: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at))

@@ -7,7 +7,7 @@ to the journal, and even if no process is running.
 import json
 import logging
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 from logging.handlers import RotatingFileHandler
 from pathlib import Path
@@ -57,6 +57,14 @@ def read(folder: Path) -> list[Entry]:
     return sorted(found, key=lambda entry: entry.at)
 
 
+def complete_since(entries: Sequence[Entry]) -> float:
+    """Return the Unix time before which a rotation may have dropped lines from the result of `read`; else 0."""
+    of_kinds = ([entry for entry in entries if entry.kind == kind] for kind in KINDS)
+    # A file is rotated before the line that does not fit, so the two files then hold at least the size of one.
+    full = (lines for lines in of_kinds if sum(len(_line(entry)) + 1 for entry in lines) >= _FILE_BYTES)
+    return max((lines[0].at for lines in full), default=0.0)
+
+
 def write(folder: Path, entry: Entry) -> None:
     """Add a line for a process that has ended. Raise OSError."""
     path = _paths(folder, entry.kind)[-1]
@@ -98,8 +106,9 @@ class _Handler(RotatingFileHandler):
 
     def format(self, record: logging.LogRecord) -> str:
         text = record.getMessage().partition("\n")[0]
-        if not isinstance(record.msg, events.Event):  # the fields of an event stand at the end, and must stay whole
-            text = text[:_TEXT_CHARACTERS]
+        is_event = isinstance(record.msg, events.Event)  # its fields stand at the end, and must stay whole
+        if len(text) > _TEXT_CHARACTERS and not is_event:
+            text = f"{text[:_TEXT_CHARACTERS]} ..."
         leader, term = (record.msg.leader, record.msg.term) if isinstance(record.msg, events.Elected) else ("", 0)
         return _line(Entry(record.created, self._kind, record.process or 0, record.levelname, text, leader, term))
 
