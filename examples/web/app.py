@@ -11,6 +11,7 @@ import re
 import secrets
 import threading
 from collections.abc import Iterator
+from contextlib import suppress
 from datetime import UTC, datetime
 from http import HTTPStatus
 from typing import NoReturn
@@ -18,7 +19,7 @@ from typing import NoReturn
 from flask import Flask, Response, abort, redirect, render_template, request, stream_with_context, url_for
 from flask.typing import ResponseReturnValue
 
-from tinysns.client import BlockingClient, BlockingUser, Reason, Refusal, SnsError, Wait
+from tinysns.client import BlockingClient, BlockingUser, Reason, Refusal, ReloadNeeded, SnsError, Wait
 
 KEEP_ALIVE_SECONDS = 2.0  # a server notices a closed tab only when it writes to it
 COOKIE, COOKIE_SECONDS = "account", 365 * 24 * 3600
@@ -165,13 +166,17 @@ def home() -> ResponseReturnValue:
 def events() -> ResponseReturnValue:
     """Send new and deleted posts as server-sent events. After a break, the browser sends the id of the last one."""
     cursor = request.headers.get("Last-Event-ID", type=int) or request.args.get("after", 0, type=int)
-    timeline = me().timeline(cursor, deletions=True).open()
+    try:
+        timeline = me().timeline(cursor, deletions=True).open()
+    except ReloadNeeded:  # for example after a restore: the page may show posts that are gone
+        return Response("event: reload\ndata:\n\n", mimetype="text/event-stream")
 
     def each_event() -> Iterator[str]:
-        with timeline:
+        with timeline, suppress(ReloadNeeded):  # the browser reconnects, and is then told to reload
             yield "retry: 1000\n\n"
             while True:
-                yield f"event: state\ndata: {'waiting for the service' if outage.is_set() else 'live'}\n\n"
+                state = "waiting for the service" if outage.is_set() else "live"
+                yield f"event: state\nid: {timeline.cursor}\ndata: {state}\n\n"
                 if (post := timeline.get(KEEP_ALIVE_SECONDS)) is None:
                     continue
                 html = "" if post.deleted else render_template("post.html", post=post)

@@ -55,6 +55,7 @@ def in_memory(seed: int = 0) -> Iterator[Network]:
         "tinysns.rpc.server.limit_unsent_bytes": lambda _: None,  # these two tune sockets
         "tinysns.rpc.server.watch_connections": mock.AsyncMock(),
         "tinysns.client._links.homes.hash": lambda text: zlib.crc32(text.encode()) * 2654435761 % 2**32,
+        "tinysns.client._reads.from_now.time": mock.Mock(monotonic=now),  # uvloop's clock stops during a callback
         "tests.client.double.free_ports": next_ports,
         "tests.router.support.free_ports": next_ports,
     }

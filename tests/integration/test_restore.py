@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tinysns.client import ReloadNeeded
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.master import founding, restoring
 from tinysns.runtime.settings import MasterSettings, load
@@ -31,6 +32,7 @@ async def restore_on_a_new_disk(service: LocalCluster, backup: Path, cluster_id:
 async def test_a_restore_reuses_no_position_and_forgets_no_key(make_service: Callable[..., LocalCluster]) -> None:
     service = make_service(hosts=1)
     state, young, nightly = (service.folder / name for name in ("h1/data/state", "young.db", "nightly.db"))
+    later = service.folder / "later.db"
     service.start()
     await service.ready()
     await asyncio.to_thread(backups.make, state, young, 0, 0)
@@ -49,3 +51,15 @@ async def test_a_restore_reuses_no_position_and_forgets_no_key(make_service: Cal
         assert [post.position for post in await bob.history(lost[-1])] == fresh
         assert [await ann.delete_post(position) for position in lost] == [False] * len(lost)
         assert [post.position for post in await bob.history()] == [saved, *fresh]
+        assert (await bob.timeline(saved, deletions=True).get(60)).position == fresh[0]
+        assert (await bob.timeline(lost[0]).get(60)).position == fresh[0]
+        await asyncio.to_thread(backups.make, state, later, fresh[-1] >> 16, 60)
+        lost_again = await ann.post("lost again")
+    await restore_on_a_new_disk(service, later, "restored-again")
+    async with service.client() as client:
+        bob = client.user("bob")
+        for cursor in (lost[0], lost[-1], lost_again):
+            with pytest.raises(ReloadNeeded, match="restored from a backup"):
+                await bob.timeline(cursor, deletions=True).open()
+        for cursor in (saved, fresh[-1], (await bob.timeline_page()).timeline_cursor):
+            (await bob.timeline(cursor, deletions=True).open()).close()

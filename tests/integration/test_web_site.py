@@ -13,13 +13,14 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from flask.testing import FlaskClient
 
 from tests.play.visitor import Visitor
 from tests.waiting import wait_until
-from tinysns.client import BlockingClient
+from tinysns.client import BlockingClient, BlockingTimeline, ReloadNeeded
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.local.ports import free_ports
 
@@ -243,6 +244,16 @@ def test_the_form_of_a_deleted_post_stores_it_again(new_browser: Callable[[], Fl
         (deletion,) = re.findall(r"/delete/\d+", page)
         browser.post(deletion)
     assert '<p dir="auto">again' in page
+
+
+def test_a_home_page_that_may_show_deleted_posts_is_reloaded(new_browser: Callable[[], FlaskClient]) -> None:
+    browser = new_browser()
+    browser.post("/sign-up", data=sign_up_form(browser, "kim"))
+    (events,) = re.findall(r"/events\?after=[1-9]\d*", browser.get("/").text)  # a current cursor, even without posts
+    with mock.patch.object(BlockingTimeline, "open", side_effect=ReloadNeeded):
+        assert browser.get(events).text.startswith("event: reload\n")
+    with mock.patch.object(BlockingTimeline, "get", side_effect=ReloadNeeded):
+        assert f"id: {events.partition('=')[2]}\n" in browser.get(events).text, "the stream ends, and is resumed"
 
 
 def test_the_home_page_is_not_live_without_a_quorum(

@@ -9,10 +9,11 @@ import pytest
 
 from tests.service.test_hub import World
 from tests.storage.logs import item_entry
-from tinysns.domain.positions import position_at
+from tinysns.domain import levels
+from tinysns.domain.positions import end_of, position_at
 from tinysns.domain.writes import Deletion, Follow, Login, Post, Unfollow
 from tinysns.service.timelines.feed import Feed
-from tinysns.service.timelines.news import Delivery
+from tinysns.service.timelines.news import Delivery, Ended
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
 
 
@@ -101,12 +102,46 @@ async def test_stored_deletions_come_in_pages_even_from_one_entry(world: World, 
     assert bool(messages[0].cursor) == bool(start), "with `newest`, the library takes its start from this message"
 
 
+async def test_an_open_timeline_that_falls_behind_the_kept_deletions_ends(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tinysns.storage.database.MAX_KEPT_DELETIONS", 2)
+    world.state._ledger.level = levels.ALL_NUMBERED
+    positions = post(world, "ann", 3)
+    with world.timelines.feed(None) as feed:
+        await open_live(feed)
+        for position in positions:
+            delete(world, position)
+        world.notify_of_snapshot()
+        _, news = await asyncio.wait_for(feed.next(), 60)
+    assert isinstance(news, Ended)
+    assert news.error.reason == "RELOAD_NEEDED"
+
+
+async def test_a_search_for_deletions_ends_after_a_limited_number_of_rows(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tinysns.service.timelines.opening._MAX_SEARCHED_DELETIONS", 10)
+    (shown,) = post(world, "ann")
+    world.apply(Unfollow("bob", "ann"))
+    for position in (*post(world, "ann", 50), shown):
+        delete(world, position)
+    with world.timelines.feed(None) as feed:
+        messages = await open_live(feed, after_position=shown)
+    assert [one.position for message in messages for one in message.deleted] == [shown]
+    assert len(world.reads.asked) == 5
+    assert messages[-1].cursor == end_of(world.state.applied_index), "the next resumption does not search them again"
+
+
 @pytest.mark.parametrize("seed", range(6))
 @pytest.mark.usefixtures("stretches_in_odd_seeds")
 async def test_no_deletion_is_lost_through_overflows_snapshots_and_resumptions(
     world: World, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:
     monkeypatch.setattr("tinysns.service.timelines.subscription.MAX_QUEUED_BYTES", 60_000)
+    monkeypatch.setattr("tinysns.service.timelines.opening._MAX_SEARCHED_DELETIONS", 300 if seed > 1 else 50_000)
+    monkeypatch.setattr("tinysns.service.timelines.hub.DELETIONS_PER_CURSOR", 1)
+    world.hub._prunes_deletions = lambda: seed % 3 == 0
     rng = random.Random(seed)
     request = TimelineRequest(user="bob", deletions=True, after_position=1)
     is_following = True
@@ -122,6 +157,7 @@ async def test_no_deletion_is_lost_through_overflows_snapshots_and_resumptions(
                 assert one.position not in deleted
                 request.after_position = one.position
                 shown.update([one.position] if one.author == "ann" else [])
+            request.after_position = message.cursor or request.after_position
 
     def resume() -> None:
         feed.close(1)

@@ -1,13 +1,17 @@
 """A deletion has the same result however a master splits the log into transactions, and backups lack the text."""
 
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from tests.storage.logs import Log, digest, entry, item_entry, outcomes
+from tests.storage.edits import edit
+from tests.storage.logs import Log, digest, entry, item_entry, outcomes, state_at
+from tinysns.domain import levels
 from tinysns.domain.positions import position_at
-from tinysns.domain.writes import Command, Deletion, Login, Outcome, Post, Register
+from tinysns.domain.writes import Command, Deletion, Follow, Login, Outcome, Post, Register
 from tinysns.storage import backups, pages
+from tinysns.storage.entries import LevelRise
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.retention import Expiry
 from tinysns.storage.state import StateMachine
@@ -81,3 +85,41 @@ def test_the_answers_of_numbered_deletions_follow_from_the_log_alone(log: Log, b
     for at in range(0, len(entries), batch_entries):
         found += outcomes(log.machine, entries[at : at + batch_entries])
     assert found[3:] == [*(outcome for _, outcome in cases), Outcome.NO_SUCH_POST]
+
+
+@pytest.mark.parametrize("batch_entries", [1, 3, 20])
+def test_a_deletion_prunes_by_the_level_at_its_own_entry(monkeypatch: pytest.MonkeyPatch, batch_entries: int) -> None:
+    monkeypatch.setattr("tinysns.storage.database.MAX_KEPT_DELETIONS", 2)
+    deletions = [Deletion("ann", position_at(1, 3 + n)) for n in range(8)]
+    items = [*deletions[:4], LevelRise(levels.WHOLE_DAY, 0), *deletions[4:]]
+    writes = Login("ann"), Login("bob"), Follow("bob", "ann"), Post("ann", ("x",) * 8)
+    entries = [
+        entry(1, *(Command(1, number, write) for number, write in enumerate(writes, 1))),
+        *(item_entry(index, item) for index, item in enumerate(items, 2)),
+    ]
+    with state_at(levels.ALL_NUMBERED) as machine, closing(Lookups(machine)) as lookups:
+        for at in range(0, len(entries), batch_entries):
+            outcomes(machine, entries[at : at + batch_entries])
+        assert [one.entry_index for one in lookups.deletions("bob", (0, 0), 99, 99)] == [4, 5, 7, 8, 9, 10]
+        assert lookups.forgotten_deletions_index() == 4
+
+
+@pytest.mark.parametrize(
+    "broken", ["", "posts SET time_unix_ns", "deletions SET entry", "lost_entries SET first_entry"]
+)
+def test_a_salvage_keeps_the_lost_entries_and_records_its_own_losses(log: Log, tmp_path: Path, broken: str) -> None:
+    log.login("ann")
+    log.do(Deletion("ann", log.post("ann", "deleted", "kept")))
+    backups.make(tmp_path / "state", backup := tmp_path / "backup.db", last := log.machine.applied_index, 0.0)
+    backups.prepare(tmp_path, backup, "second", 0)
+    source, begin = tmp_path / "restoring/sns.db", backups.plan(tmp_path).applied_index
+    if broken:
+        edit(source, f"UPDATE {broken} = 'x'")
+    backups.salvage(source, backup)
+    backups.prepare(tmp_path, backup, "third", 0)
+    backups.begin(tmp_path, tmp_path / "third")
+    with closing(StateMachine.open(tmp_path / "third", "third")) as machine, closing(Lookups(machine)) as lookups:
+        assert lookups.forgotten_deletions_index() == (begin + 1 if broken else 0)
+        assert lookups.is_lost(last + 1) == lookups.is_lost(begin - 1) == ("lost_entries" not in broken)
+        end = machine.applied_index
+        assert [*map(lookups.is_lost, (last, begin, begin + 1, end - 1, end))] == [False, False, True, True, False]

@@ -39,7 +39,9 @@ COLUMNS = [(table, column) for table, columns in expected_tables().items() for c
 def database(tmp_path):
     with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
         machine.apply([entry(n, Command(1, n, write)) for n, write in enumerate(WRITES, start=1)], len(WRITES))
-        return machine.database()
+        path = machine.database()
+    edit(path, "INSERT INTO lost_entries(first_entry, last_entry) VALUES (1, 2)")
+    return path
 
 
 def read(database, cursor=None, rows=100):
@@ -91,7 +93,9 @@ def test_each_table_and_index_is_a_part():
 
 def test_the_digests_are_those_that_released_masters_compute(database):
     """If this fails, a rolling upgrade raises a false alarm. Give the changed part a new name instead."""
-    found = repr([*read(database).items(), *read(database, rows=1).items()])
+    digests = [*read(database).items(), *read(database, rows=1).items()]
+    assert dict(digests)["lost_entries"].sha256.hex()[:16] == "847921990c879dc2"
+    found = repr([item for item in digests if item[0] != "lost_entries"])
     assert hashlib.sha256(found.encode()).hexdigest()[:16] == "248b4a10682fa969"
 
 

@@ -17,6 +17,7 @@ import pytest
 from tests.storage.edits import LATER_SCHEMA
 from tests.storage.logs import CLUSTER, Log, item_entry, lose_first_page, stage
 from tests.storage.plans import Statement, growing_steps, not_run, recording, statements_of_triggers
+from tinysns.domain import levels
 from tinysns.domain.writes import Deletion, Register
 from tinysns.storage import backup_file, backups, pages, parts
 from tinysns.storage.database import remove_write_ahead_log
@@ -36,6 +37,7 @@ READS_ALL = {  # function: why it may
     "backups.prepare": "it moves the sessions of a backup, whose number is limited",
     "backups.salvage": "it copies what is readable",
     "retention.plan_expiry": "it counts the posts once, when the operator lowers the limit",
+    "lookups.forgotten_deletions_index": "the table lost_entries has one row for each restore",
     "lookups.digest": "it compares the whole states of members",
     "parts.digests": "it reads one slice of each table and index; test_parts.py checks that it seeks their start",
     "lookups.users": "List returns all users; users_page is the call for large sites",
@@ -75,7 +77,8 @@ def _write(machine: StateMachine) -> None:
     log.login("ann", "bob")
     log.follow("bob", "ann")
     position = log.post("ann", *["text"] * 200)
-    _apply(machine, Deletion("ann", position + 1))
+    with mock.patch.object(machine._ledger, "level", levels.ALL_NUMBERED):  # at which a deletion prunes
+        _apply(machine, Deletion("ann", position + 1))
     log.unfollow("bob", "ann")
     log.do(Register("bob", b"\1" * 32))
 
@@ -84,6 +87,9 @@ def _read(lookups: Lookups) -> None:
     lookups.newest("bob", 5)
     lookups.start_of_newest("bob", 5)
     lookups.deletions("bob", (0, 0), 100, 10)
+    lookups.end_of_deletions(0, 10)
+    lookups.forgotten_deletions_index()
+    lookups.is_lost(1)
     lookups.follow_spans("bob")
     lookups.following("bob")
     lookups.token_of("bob")

@@ -1,11 +1,14 @@
 """Posts take as much disk space as docs/operations.md says."""
 
 import re
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from tests.storage.logs import Log
+from tests.storage.logs import Log, entry, item_entry
+from tinysns.domain.writes import Command, Deletion, Login
+from tinysns.storage.schema import connect
 
 PAGE = Path(__file__).parents[2] / "docs/operations.md"
 AUTHORS = [f"user{n}" for n in range(10)]
@@ -31,3 +34,17 @@ def test_a_post_takes_the_stated_disk_space(log: Log, text_bytes: int) -> None:
         log.post(author, *batch)
     measured = (file_bytes(log) - before) / (10 * len(AUTHORS) * len(batch))
     assert stated().get(text_bytes) == pytest.approx(measured, rel=0.1)
+
+
+def test_a_deletion_takes_the_stated_disk_space(log: Log) -> None:
+    stated_bytes = int(re.search(r"deletion of a post keeps about (\d+) bytes", PAGE.read_text())[1])
+    log.machine.apply([entry(index := 500_000, Command(9, 1, Login("late")))], index)  # larger numbers take more
+    log.login(*AUTHORS)
+    firsts = {author: log.post(author, *["x"] * 500) for author in AUTHORS}
+    for n in range(500):
+        index = log.machine.applied_index + 1
+        data = b"".join(item_entry(index, Deletion(author, first + n))[1] for author, first in firsts.items())
+        log.machine.apply([(index, data)], index)
+    with closing(connect(log.machine.database(), read_only=True)) as database:
+        query = "SELECT sum(pgsize) FROM dbstat WHERE name LIKE 'delet%'"
+        assert database.execute(query).fetchone()[0] / 5000 == pytest.approx(stated_bytes, rel=0.1)

@@ -7,7 +7,14 @@ let events;
 function listen() {
   state.textContent = "connecting…";
   events = new EventSource(address);
-  events.addEventListener("state", ({data}) => { if (state.textContent !== data) state.textContent = data; });
+  events.addEventListener("state", ({data, lastEventId}) => {
+    if (state.textContent !== data) state.textContent = data;
+    address.searchParams.set("after", lastEventId);
+  });
+  events.addEventListener("reload", () => {  // the page may show posts that are gone
+    events.close();
+    setTimeout(() => location.reload(), 1000);
+  });
   events.onmessage = ({data, lastEventId}) => {
     const {id, html} = JSON.parse(data);
     if (html) posts.insertAdjacentHTML("afterbegin", html);

@@ -201,7 +201,7 @@ class BlockingClient:
     ) -> BlockingTimeline:
         """Return posts as `Client.timeline` does.
 
-        With `from_now`, this call opens the timeline: you get every post that is sent after it has returned.
+        With `from_now`, this call opens the timeline.
         """
         timeline = self._client.timeline(
             user, after_position, newest=newest, only=only, from_now=from_now, deletions=deletions

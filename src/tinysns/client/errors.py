@@ -33,6 +33,7 @@ class Reason(StrEnum):
     NO_SPACE = "NO_SPACE"
     TOO_LONG = "TOO_LONG"  # the answer does not fit into a message
     CURSOR_AHEAD = "CURSOR_AHEAD"
+    RELOAD_NEEDED = "RELOAD_NEEDED"
     UPGRADE_NEEDED = "UPGRADE_NEEDED"
     CLOSED = "CLOSED"  # the timeline is closed
     UNAVAILABLE = "UNAVAILABLE"  # any other definite failure
@@ -92,6 +93,15 @@ class CursorAhead(Definite):
     reason = Reason.CURSOR_AHEAD
 
 
+class ReloadNeeded(Definite):
+    """A timeline with `deletions` cannot tell which of its posts are gone.
+
+    Discard them, and either load a page and continue from its `timeline_cursor`, or open a timeline without a cursor.
+    """
+
+    reason = Reason.RELOAD_NEEDED
+
+
 class UpgradeNeeded(Definite):
     """A master runs an older release, which does not have this call, or the cluster has not finished its upgrade."""
 
@@ -113,7 +123,7 @@ class Refusal(Definite):
 
 def definite(reason: Reason, sentence: str) -> Definite:
     """Return the error with this reason."""
-    error = {Reason.CURSOR_AHEAD: CursorAhead, Reason.UPGRADE_NEEDED: UpgradeNeeded}.get(reason, Definite)(sentence)
+    error = {kind.reason: kind for kind in (CursorAhead, ReloadNeeded, UpgradeNeeded)}.get(reason, Definite)(sentence)
     error.reason = reason
     return error
 

@@ -12,6 +12,7 @@ from tinysns.client._links.link import A, Method, Q
 from tinysns.client._links.picker import Picker
 from tinysns.client._links.retry import Work
 from tinysns.client._reads.cursor import Cursor
+from tinysns.client._reads.from_now import FromNow
 from tinysns.client._reads.history import History
 from tinysns.client._reads.timeline import Subscription, batches_of
 from tinysns.client.errors import CursorAhead, Reason, Unreachable, definite, require
@@ -56,15 +57,14 @@ class Reads(Pages):
         `after_position`: a cursor; 0 or None: the start.
         `newest`: start this many posts before the end, as in `history`; 0: at `after_position`.
         `only`: read only from these masters ("address:port").
-        `from_now`: leave out the posts that exist when the timeline opens. This call does not open it: `async with`,
-        `open` or the first read does. You get every post that is sent after `open` has returned.
+        `from_now`: leave out the existing posts. You get every post that is sent after this call. Open or read the
+        timeline at once: otherwise, it can also have other clients' posts from the seconds before this call.
         `deletions`: also return a DeletedPost for each post that is deleted after `after_position`. It comes after its
-        post, also after an unfollow. It can come twice, or for a post that you have not received. The service keeps
-        only the newest 10,000. With this option, `cursor` stays at a given `after_position` until the first post, even
-        with `newest` or `from_now`.
+        post, also after an unfollow. It can come twice, or for a post that you have not received. With this
+        option, `cursor` never passes an unread deletion, even with `newest` or `from_now`.
 
         The timeline raises Definite for an unknown user, and CursorAhead for a position that this cluster has not
-        reached: start again from 0.
+        reached: start again from 0. With `deletions`, it raises ReloadNeeded rather than miss one.
         """
         if from_now and newest:
             raise definite(Reason.INVALID, f"a timeline starts with the newest {newest} posts or from now, not both")
@@ -72,11 +72,15 @@ class Reads(Pages):
 
         def subscribe() -> Subscription:
             self._check_connected()
-            request = _request(user, after_position, 1 if from_now else newest, backlog=from_now, deletions=deletions)
-            return Subscription(self._picker, waiting, Cursor(request, skips_backlog=from_now), only, self._token)
+            request = _request(user, after_position, newest, deletions=deletions)
+            return Subscription(
+                self._picker, waiting, now.cursor(request) if now else Cursor(request), only, self._token
+            )
 
         unanswered, limit = partial(self._unanswered, waiting, only), self._picker.read_limit(Work.TIMELINE, only)
-        return Timeline(subscribe, after_position or 0, self._limits.deadline_seconds, unanswered, limit.slot)
+        pool = self._picker.pool
+        now = FromNow(pool.log_index if pool.route.order else None) if from_now else None
+        return Timeline(subscribe, after_position or 0, self._limits.deadline_seconds, unanswered, limit.slot, now)
 
     async def history(
         self, user: str, after_position: int | None = 0, *, newest: int = 0, only: Sequence[str] = ()

@@ -1,6 +1,6 @@
 """Convert replies of the service to the client's types."""
 
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from itertools import starmap
 from operator import attrgetter
 
@@ -39,11 +39,15 @@ class Listing:
 
 @dataclass(frozen=True, slots=True)
 class PostPage:
-    """Posts in the direction of the call. Pass `cursor` to get the next page, which has posts if `more` is set."""
+    """Posts in the direction of the call. Pass `cursor` to get the next page, which has posts if `more` is set.
+
+    `timeline_cursor`: the `after_position` for a timeline with all posts and deletions after this page was read.
+    """
 
     posts: tuple[TimelinePost, ...]
     cursor: int
     more: bool
+    timeline_cursor: int = field(default=0, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +63,7 @@ class UserPage:
     total: int | None = None
 
 
-_post_values = attrgetter(*(field.name for field in fields(TimelinePost)))  # sns.proto has the same names
+_post_values = attrgetter(*(one.name for one in fields(TimelinePost)))  # sns.proto has the same names
 
 
 def decode_answer(answer: sns_pb2.Answer) -> Answer | None:
@@ -80,7 +84,8 @@ def decode_batch(message: sns_pb2.Posts, after_position: int) -> list[TimelinePo
 
 def decode_post_page(reply: sns_pb2.PostPage, request: sns_pb2.PostsRequest) -> PostPage:
     posts = tuple(starmap(TimelinePost, map(_post_values, reply.posts)))
-    return PostPage(posts, posts[-1].position if posts else request.cursor, reply.more)
+    timeline_cursor = reply.timeline_cursor or max((post.position for post in posts), default=0)  # 0.9.0 sends none
+    return PostPage(posts, posts[-1].position if posts else request.cursor, reply.more, timeline_cursor)
 
 
 def decode_user_page(reply: sns_pb2.UserPage, request: sns_pb2.UsersRequest) -> UserPage:

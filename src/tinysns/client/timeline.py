@@ -11,11 +11,14 @@ from typing import Any, Self, TypeVar
 
 from tinysns.client._deriving import Run
 from tinysns.client._process import check_loop
+from tinysns.client._reads.cursor import position_after
+from tinysns.client._reads.from_now import FromNow
 from tinysns.client._reads.timeline import State, Subscription
 from tinysns.client.errors import Definite, Reason, Unreachable, definite
-from tinysns.client.results import TimelinePost
+from tinysns.client.results import TimelinePost, decode_batch
 from tinysns.runtime.limiter import Deadline
 from tinysns.runtime.time_limit import TimeLimit
+from tinysns.wire.v1.sns_pb2 import Posts
 
 T = TypeVar("T")
 
@@ -27,6 +30,7 @@ class Timeline(AsyncIterator[TimelinePost]):
     `batches`: opens the queue of its batches.
     `unanswered`: returns the error for an `open` that takes longer than `open_seconds`.
     `place`: surrounds the wait of `open`, and raises TimeoutError at its deadline.
+    `from_now`: tells `batches` where such a timeline starts.
     """
 
     def __init__(
@@ -36,7 +40,9 @@ class Timeline(AsyncIterator[TimelinePost]):
         open_seconds: float,
         unanswered: Callable[[], Unreachable],
         place: Callable[[Deadline], AbstractAsyncContextManager[object]] = lambda limit: TimeLimit(limit.left_seconds),
+        from_now: FromNow | None = None,
     ) -> None:
+        self._from_now = from_now
         self._subscribe = batches
         self._after_position = cursor
         self._open_seconds = open_seconds
@@ -45,7 +51,8 @@ class Timeline(AsyncIterator[TimelinePost]):
         self._subscription: Subscription | None = None  # from the first use on
         self._loop: asyncio.AbstractEventLoop | None = None  # of the first use
         self._posts = deque[TimelinePost]()  # the rest of one batch
-        self._last_position = 0  # of the posts that the program has got
+        self._last_position = 0  # up to which the program has got all posts
+        self._batch_end: tuple[TimelinePost | None, int] = None, 0  # the last of `_posts`, and the position after it
         self._openings = list[asyncio.Timeout]()  # of the running calls of `open`; `close` lets them expire
         self._is_closed = False
 
@@ -65,6 +72,7 @@ class Timeline(AsyncIterator[TimelinePost]):
         self._loop = asyncio.get_running_loop()
         if self._is_closed:
             raise _closed()
+        self._note_use()
         try:
             async with TimeLimit(None) as until_closed:
                 self._openings.append(until_closed)
@@ -77,6 +85,8 @@ class Timeline(AsyncIterator[TimelinePost]):
                     self._openings.remove(until_closed)
         except TimeoutError:
             raise (_closed() if self._is_closed else self._unanswered()) from None
+        finally:
+            self._note_end_of_wait()
         return self
 
     async def get(self, timeout_seconds: float | None = None) -> TimelinePost | None:
@@ -87,11 +97,14 @@ class Timeline(AsyncIterator[TimelinePost]):
         _check_timeout(timeout_seconds)
         if post := self._next_arrived():
             return post
-        with suppress(TimeoutError):
-            async with TimeLimit(timeout_seconds):  # even with 0, the loop runs: the program may await nothing else
-                while post is None:
-                    await self._changed()
-                    post = self._next_arrived()
+        try:
+            with suppress(TimeoutError):
+                async with TimeLimit(timeout_seconds):  # even with 0, the loop runs: the program may await nothing else
+                    while post is None:
+                        await self._changed()
+                        post = self._next_arrived()
+        finally:
+            self._note_end_of_wait()
         return post or self._next_arrived()
 
     def close(self) -> None:
@@ -124,6 +137,7 @@ class Timeline(AsyncIterator[TimelinePost]):
                     raise StopAsyncIteration
                 await self._subscription.changed()
         except asyncio.CancelledError as e:
+            self._note_end_of_wait()
             # A cancelled task keeps this traceback, which must not keep the timeline open.
             traceback.clear_frames(e.__traceback__)
             del self
@@ -138,6 +152,18 @@ class Timeline(AsyncIterator[TimelinePost]):
     def _start_position(self) -> int | None:
         return self._subscription.cursor.start_position if self._subscription else None
 
+    def _note_use(self) -> None:
+        if self._from_now is not None:
+            self._from_now.note_use()
+
+    def _note_end_of_wait(self) -> None:
+        """If the program goes on before a master has set the start of `from_now`, that start could be too late."""
+        if self._from_now is not None and not self._from_now.is_late and self._start_position is None:
+            self._from_now.is_late = True
+            if self._subscription is not None and self._subscription.state is not State.ENDED:
+                self._subscription.close()
+                self._subscription = None
+
     def _take(self) -> TimelinePost | None:
         """Return the next post of the current batch. Other threads may call this."""
         if self._is_closed or not self._posts:
@@ -148,6 +174,9 @@ class Timeline(AsyncIterator[TimelinePost]):
             return None
         if not post.deleted:
             self._last_position = post.position
+        last, end_position = self._batch_end
+        if post is last:
+            self._last_position = max(self._last_position, end_position)
         return post
 
     def _next_arrived(self) -> TimelinePost | None:
@@ -163,18 +192,26 @@ class Timeline(AsyncIterator[TimelinePost]):
         try:
             if self._subscription is None:
                 self._loop = asyncio.get_running_loop()
+                self._note_use()
                 self._subscription = self._subscribe()
-            batch = self._subscription.take()
+            message = self._subscription.take_message()
         except Exception:  # each error ends the timeline
             self._close_on_loop()
             raise
         # Another thread may have closed the timeline before it had a loop.
-        if self._is_closed or (batch is None and self._subscription.state is State.ENDED):
+        if self._is_closed or (message is None and self._subscription.state is State.ENDED):
             self._close_on_loop()
-        elif batch is not None:
-            self._posts += batch
+        elif message is not None:
+            self._add_batch(Posts.FromString(message[0]), message[1])
             return True
         return False
+
+    def _add_batch(self, message: Posts, new_after: int) -> None:
+        if batch := decode_batch(message, new_after):
+            self._batch_end = batch[-1], position_after(message)
+            self._posts += batch
+        elif not self._posts:
+            self._last_position = max(self._last_position, position_after(message))
 
     async def _changed(self) -> None:
         if self._is_closed or self._subscription is None:
@@ -205,6 +242,8 @@ class BlockingTimeline(Iterator[TimelinePost]):
 
     def __init__(self, timeline: Timeline, wait: Run) -> None:
         self._timeline, self._wait = timeline, wait
+        if timeline._from_now is not None:
+            timeline._from_now.note_blocking_call()
 
     @property
     def cursor(self) -> int:

@@ -134,7 +134,7 @@ class BlockingUser:
     ) -> BlockingTimeline:
         """Return posts as `Client.timeline` does.
 
-        With `from_now`, this call opens the timeline: you get every post that is sent after it has returned.
+        With `from_now`, this call opens the timeline.
         """
         timeline = self._user.timeline(after_position, newest=newest, from_now=from_now, deletions=deletions)
         return self._each_post(timeline).open() if from_now else self._each_post(timeline)

@@ -8,7 +8,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 
 from tinysns.client import Client, Session, TimelinePost
-from tinysns.client.errors import Definite, Refusal, SnsError, refusal
+from tinysns.client.errors import Definite, Refusal, ReloadNeeded, SnsError, refusal
 from tinysns.client.low_level import writes_of
 from tinysns.domain.writes import PROBE, Answer, Post
 from tinysns.runtime.tasks import Tasks
@@ -142,6 +142,9 @@ class Users:
                     else:
                         self._show(post)
                     self._on_change()
+        except ReloadNeeded:
+            self.posts.clear()
+            self._tasks.start("reader", self._read())
         except SnsError as e:
             self.problems[FOLLOWER] = f"{FOLLOWER} cannot read: {e}"
             self._on_change()

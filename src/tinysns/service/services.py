@@ -1,6 +1,7 @@
 """Add the service to the server of a master."""
 
 from tinysns.course.gateway import Gateway
+from tinysns.domain import levels
 from tinysns.replication.interface import Submitter
 from tinysns.rpc.server import Handlers
 from tinysns.runtime.settings import ServingSettings
@@ -31,7 +32,7 @@ class Services:
         settings: ServingSettings,
         new_runner: NewRunner = QueryRunner,
     ) -> None:
-        self.hub, self.counters = Hub(tasks), Counters()
+        self.hub, self.counters = Hub(tasks, lambda: submitter.level < levels.WHOLE_DAY), Counters()
         self.reads = Queries(lookups, submitter, self.counters, new_runner)
         submitter.add_listener(self.hub)
         timelines = self.timelines = Timelines(self.hub, self.reads, self.counters)

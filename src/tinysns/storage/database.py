@@ -56,7 +56,7 @@ _SWEEP_SECONDS = 0.02
 _TOKEN = "SELECT coalesce(accounts.token_sha256, x'') FROM users LEFT JOIN accounts USING (name) WHERE name = ?"
 _LAST_FOLLOW = "SELECT since, until FROM follows WHERE user = ? AND target = ? ORDER BY since DESC LIMIT 1"
 
-MAX_KEPT_DELETIONS = 10_000  # a timeline that resumes does not learn of older ones
+MAX_KEPT_DELETIONS = 10_000  # below the level WHOLE_DAY; a timeline that needs older ones ends with an error
 
 _POST_VALUES = f"({', '.join('?' * len(StoredPost._fields))})"
 # By the number of posts. Without OR FAIL, SQLite copies each page that the statement changes to a temporary file, to be
@@ -139,7 +139,7 @@ class Database:
             if rows:  # most transactions have only posts
                 database.executemany(statement, rows)
         _insert_posts(database, changes.posts)
-        _delete_posts(database, changes.deleted)
+        _delete_posts(database, changes)
         retention = ledger.retention
         self.sweeper.sweep(database, retention.gone_position, _SWEPT_ROWS + _SWEPT_ROWS_PER_POST * len(changes.posts))
         if changes.tokens:
@@ -248,13 +248,14 @@ def translate_locks(path: Path) -> Iterator[None]:
         raise StateLocked(path, other_lockers(path)) from e
 
 
-def _delete_posts(database: sqlite3.Connection, deleted: Sequence[tuple[int, str, int]]) -> None:
-    for entry_index, author, position in deleted:
+def _delete_posts(database: sqlite3.Connection, changes: Changes) -> None:
+    for at, (entry_index, author, position) in enumerate(changes.deleted):
         if database.execute("DELETE FROM posts WHERE author = ? AND position = ?", (author, position)).rowcount:
             row = database.execute(
                 "INSERT INTO deletions(entry, author, position) VALUES (?, ?, ?)", (entry_index, author, position)
             )
-            database.execute("DELETE FROM deletions WHERE number <= ? - ?", (row.lastrowid, MAX_KEPT_DELETIONS))
+            if at < changes.pruning_deletions:
+                database.execute("DELETE FROM deletions WHERE number <= ? - ?", (row.lastrowid, MAX_KEPT_DELETIONS))
 
 
 def _insert_posts(database: sqlite3.Connection, posts: Sequence[StoredPost]) -> None:

@@ -61,6 +61,7 @@ def validity(database: sqlite3.Connection, columns: Columns, last_index: int) ->
     ranges = {
         **dict.fromkeys(_POSITIONS, f"{{0}} BETWEEN 0 AND {end_of(last_index)}"),
         **dict.fromkeys(_LOG_INDEXES, f"{{0}} BETWEEN 0 AND {last_index}"),
+        **dict.fromkeys(("first_entry", "last_entry"), f"{{0}} BETWEEN 0 AND {last_index}"),
         "until": f"(until = {FOREVER} OR until BETWEEN 0 AND {end_of(last_index)})",
         "level": f"level BETWEEN {levels.OLDEST} AND {levels.NEWEST}",
         "session": "1",  # any integer, because ids are random and stored with a sign

@@ -61,6 +61,8 @@ class Changes:
     deleted: list[tuple[int, str, int]] = field(default_factory=list)
     """(entry index, author, position) of posts"""
     deleted_positions: set[int] = field(default_factory=set)
+    pruning_deletions: int = 0
+    """how many of `deleted`, from the first on, came below the level WHOLE_DAY, at which each prunes the oldest one"""
     sessions: set[int] = field(default_factory=set)
     """sessions that were used; their records are in Ledger.sessions"""
     forgotten: set[int] = field(default_factory=set)
@@ -222,6 +224,7 @@ class Ledger:
             return Outcome.NO_SUCH_POST
         changes.deleted.append((entry_index, author, position))
         changes.deleted_positions.add(position)
+        changes.pruning_deletions += self.level < levels.WHOLE_DAY
         return Outcome.DONE
 
     def _follow(self, user: str, target: str, position: int, changes: Changes) -> Outcome:

@@ -68,6 +68,19 @@ WHERE author = ever.followed AND (entry, position) > (:entry, :position) AND ent
   ORDER BY since DESC LIMIT 1
 ) ORDER BY entry, position LIMIT :limit
 """
+_LATER_DELETION = """
+SELECT entry FROM deletions WHERE number >= :count + (
+  SELECT number FROM deletions INDEXED BY deleted_by_entry WHERE entry >= :entry ORDER BY entry, number LIMIT 1
+) ORDER BY number LIMIT 1
+"""
+# Pruned rows can be from the entry of the oldest row. After a salvage, a cursor at its last entry is unsafe as well.
+_FORGOTTEN_DELETIONS = """
+SELECT max(
+  coalesce((SELECT entry FROM deletions WHERE number = (SELECT min(number) FROM deletions) AND number > 1), 0),
+  coalesce((SELECT max(last_entry) + 1 FROM lost_entries WHERE first_entry = 0), 0)
+)
+"""
+_IS_LOST = "SELECT 1 FROM lost_entries WHERE last_entry >= :entry AND first_entry BETWEEN 1 AND :entry LIMIT 1"
 _SPANS = f"""
 SELECT target, since, until FROM follows WHERE user = ? AND (
   until = {FOREVER} OR EXISTS (
@@ -133,6 +146,22 @@ class Lookups:
             if not view.database.execute(_ANY_DELETION, parameters).fetchall():
                 return []
             return list(map(StoredDeletion._make, view.database.execute(_DELETIONS, parameters)))
+
+    def end_of_deletions(self, first_index: int, count: int) -> int:
+        """Return the log entry by which more than `count` deletions of all users have followed; FOREVER if none."""
+        with self._views.view() as view:
+            found = view.database.execute(_LATER_DELETION, {"entry": first_index, "count": count}).fetchall()
+            return int(found[0][0]) if found else FOREVER
+
+    def forgotten_deletions_index(self) -> int:
+        """Return the last log entry whose deletions may be incomplete; 0 if all are stored."""
+        with self._views.view() as view:
+            return int(view.database.execute(_FORGOTTEN_DELETIONS).fetchall()[0][0])
+
+    def is_lost(self, index: int) -> bool:
+        """Return whether a restore has skipped this log entry."""
+        with self._views.view() as view:
+            return bool(view.database.execute(_IS_LOST, {"entry": index}).fetchall())
 
     def follow_spans(self, user: str) -> dict[str, list[int]]:
         """Return the ascending positions at which the user has followed and unfollowed each author.

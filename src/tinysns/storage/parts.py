@@ -80,6 +80,7 @@ PARTS = {
         Part("follows", ("user", "target", "since"), ("until",)),
         Part("posts", POST_KEY, POST_VALUES, _KEPT_POST, added=tuple(StoredPost._field_defaults)),
         Part("deletions", ("number",), ("entry", "author", "position")),
+        Part("lost_entries", ("last_entry",), ("first_entry",)),
         Part("sessions", ("session",), ("last", "used_index", "answers", "owner"), _LIVE_SESSION),
         Part("follows", ("target", "user", "since"), where=f"until = {FOREVER}", index="followers"),
         Part("follows", ("user", "until", "target", "since"), index="followed"),

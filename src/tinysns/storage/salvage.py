@@ -27,6 +27,7 @@ from tinysns.storage.schema import (
     connect,
     connect_unchanging,
     write_empty,
+    write_lost_entries,
 )
 
 _Row = tuple[object, ...]
@@ -92,6 +93,8 @@ def copy_valid_rows(source: Path, target: Path) -> Losses:
         for table, columns in tables.items():
             if table not in _WITH_POSITIONS:
                 _copy_table(reader, new, table, columns, last_index)
+        if reader.incomplete_tables & {"posts", "follows", "deletions", "lost_entries"}:
+            write_lost_entries(new, 0, last_index)
         new.execute("COMMIT")
         estimated = {table: reader.estimate(table, new) for table in _COUNTS}
     return Losses(sorted(reader.incomplete_tables), estimated, rebuilt_users)

@@ -47,7 +47,7 @@ _NOTES = tuple(f"{name} INTEGER NOT NULL DEFAULT 0" for name in ("swept_position
 _OWNER = "owner BLOB NOT NULL DEFAULT x''"
 ADDED_COLUMNS = {"sessions": (_OWNER,), "posts": tuple(map(_post_column, StoredPost._field_defaults))}
 """The definitions of the columns that older data lacks, by table. `complete_schema` has those of meta."""
-FIRST_VERSIONS = {"accounts": 3, "deletions": 4}
+FIRST_VERSIONS = {"accounts": 3, "deletions": 4, "lost_entries": 6}
 """The tables that older data lacks, each with the version or level from which a database always has it."""
 _ACCOUNTS = """
 CREATE TABLE IF NOT EXISTS accounts(
@@ -65,6 +65,7 @@ CREATE TABLE IF NOT EXISTS deletions(
 CREATE INDEX IF NOT EXISTS deleted_by_entry ON deletions(entry);
 CREATE INDEX IF NOT EXISTS deleted_by_author ON deletions(author, entry, position)
 """
+_LOST_ENTRIES = "CREATE TABLE IF NOT EXISTS lost_entries(last_entry INTEGER PRIMARY KEY, first_entry INTEGER NOT NULL)"
 # Timelines need the follows that end after a cursor, and must not read the others. Earlier releases can also open a
 # state with this index, so it needs no new schema version.
 _FOLLOWED = "CREATE INDEX IF NOT EXISTS followed ON follows(user, until)"
@@ -135,9 +136,13 @@ CREATE TABLE sessions(
 -- Registered names, and the SHA-256 of their tokens. Anyone can use the other names.
 {_ACCOUNTS};
 
--- The newest deletions of posts, for timelines that resume. entry: the log entry that deleted the post.
--- Release 0.3.0 writes none, so members can differ here.
+-- The deletions of posts, for timelines that resume. entry: the log entry that deleted the post.
+-- Below level 6, only the newest are kept. Release 0.3.0 writes none, so members can differ here.
 {_DELETIONS};
+
+-- The log entries that each restore has skipped, in which the old cluster may have stored posts.
+-- first_entry is 0 if a salvage may have lost posts or deletions anywhere up to last_entry.
+{_LOST_ENTRIES};
 
 PRAGMA application_id = {APPLICATION_ID};
 PRAGMA user_version = {levels.NEWEST};
@@ -251,6 +256,7 @@ def complete_schema(database: sqlite3.Connection) -> None:
     database.execute(_ACCOUNTS)
     database.execute(_FOLLOWED)
     database.executescript(_DELETIONS)
+    database.execute(_LOST_ENTRIES)
     if not _number(database, "SELECT count(*) FROM sqlite_master WHERE name = 'count_users'"):
         count = "UPDATE meta SET user_count = (SELECT count(*) FROM users)"
         database.executescript(f"BEGIN IMMEDIATE; {count}; {_COUNT_USERS}; COMMIT")
@@ -278,6 +284,11 @@ def write_level(database: sqlite3.Connection, level: int) -> None:
     """Store a level above SCHEMA_VERSION. It is also the version of the file, so that earlier releases refuse that."""
     database.execute("UPDATE meta SET level = ?", (level,))
     database.execute(f"PRAGMA user_version = {level}")
+
+
+def write_lost_entries(database: sqlite3.Connection, first_index: int, last_index: int) -> None:
+    statement = "INSERT OR REPLACE INTO lost_entries(first_entry, last_entry) VALUES (?, ?)"
+    database.execute(statement, (first_index, last_index))
 
 
 def read_applied_index(database: sqlite3.Connection) -> int:

@@ -6,18 +6,31 @@ a first message with the newest posts. A *history* is a timeline that ends after
 Invariant: `request` asks for exactly what no message has brought yet. So a master may fail after any message.
 """
 
+from tinysns.domain.positions import entry_of
 from tinysns.wire.v1.sns_pb2 import Posts, TimelineRequest
 
 
-class Cursor:
-    """Keeps `request` up to date. `skips_backlog`: use the backlog only to find the end of the existing posts."""
+def position_after(message: Posts) -> int:
+    """Return a position up to which no post or deletion follows this message; 0 if the message names none."""
+    return message.cursor if message.deletions_cursor >= max(1, entry_of(message.cursor)) else 0
 
-    def __init__(self, request: TimelineRequest, *, skips_backlog: bool = False) -> None:
+
+class Cursor:
+    """Keeps `request` up to date.
+
+    `skips_backlog`: use the backlog only to find the end of the existing posts.
+    `skips_to`: leave out the posts up to this position.
+    """
+
+    def __init__(self, request: TimelineRequest, *, skips_backlog: bool = False, skips_to: int = 0) -> None:
+        if skips_to > request.after_position and not (request.deletions and request.after_position):
+            request.after_position = skips_to  # otherwise, that would pass unread deletions
         self.request = request
         """What to ask of the next master."""
         self.start_position: int | None = None
         """All posts of the timeline come after it. None before the first message."""
         self._skips_backlog = skips_backlog
+        self._skips_to = skips_to
         self._end_position: int | None = None  # of a history
 
     @property
@@ -33,7 +46,7 @@ class Cursor:
         request = self.request
         posts = message.posts
         last_position = posts[-1].position if posts else 0
-        new_after = request.after_position
+        new_after = max(request.after_position, self._skips_to)
         if self._skips_backlog and request.backlog:
             new_after = max(new_after, last_position)
         has_new_posts = last_position > new_after
@@ -50,7 +63,7 @@ class Cursor:
             self._end_position = message.end_position
 
         is_empty_batch = not posts and not message.caught_up  # such as the backlog of an empty timeline
-        return new_after if has_new_posts or message.deleted or is_empty_batch else None
+        return new_after if has_new_posts or message.deleted or is_empty_batch or position_after(message) else None
 
     def _start_of(self, first: Posts, new_after: int) -> int:
         if not self.request.newest:

@@ -6,6 +6,7 @@ from typing import TypeAlias
 
 from tinysns.codec import serialised_with_posts
 from tinysns.domain.paging import DEFAULT_LIMIT, check_post_page, check_user_page
+from tinysns.domain.positions import end_of
 from tinysns.rpc.failures import unknown_user
 from tinysns.rpc.raw import parse
 from tinysns.service.reads.admission import check_cursor, check_token
@@ -46,7 +47,7 @@ def _post_page(request: sns_pb2.PostsRequest, proof: bytes, view: ReadView) -> b
     check_cursor(request.cursor, view.applied_index)
     select = pages.by_author if request.author else pages.timeline
     rows, more = select(view, user, request.cursor, request.limit, forwards=request.forwards)
-    return serialised_with_posts(sns_pb2.PostPage(more=more), rows)
+    return serialised_with_posts(sns_pb2.PostPage(more=more, timeline_cursor=end_of(view.applied_index)), rows)
 
 
 def _user_page(request: sns_pb2.UsersRequest, _: bytes, view: ReadView) -> bytes:

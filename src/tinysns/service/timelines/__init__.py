@@ -20,5 +20,6 @@
        shared_stream.py, ../v1.py or ../course_backend.py: writes the stream
 
 All timelines share the items (batches.py), and the delivery of a live one.
+gaps.py ends a timeline whose deletions are not all known.
 budget.py limits the memory of all that waits on this way.
 """

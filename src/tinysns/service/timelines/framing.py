@@ -55,6 +55,12 @@ def with_end_position(messages: list[Delivery], last_index: int) -> list[Deliver
     return [replace(message, end_position=end_of(last_index)) for message in messages]
 
 
+def with_cursors(messages: list[Delivery], progress: Progress) -> list[Delivery]:
+    """Give the last message both cursors, so that its client does not resume from its last post, which can be old."""
+    *others, last = messages or [Delivery()]
+    return [*others, replace(last, cursor=progress.position, deletions_cursor=progress.deletions_cursor)]
+
+
 def with_caught_up(messages: list[Delivery], request: TimelineRequest, cursor: int) -> list[Delivery]:
     """Mark the message that ends the posts from before the opening."""
     *others, last = messages or [Delivery()]

@@ -28,6 +28,9 @@ from tinysns.service.timelines.news import Delivery, whole_index_before
 from tinysns.service.timelines.subscription import Subscription
 from tinysns.storage.lookups import StoredDeletion
 
+# While old deletions are pruned, open timelines get new cursors after so many: a tenth of those that are kept.
+DELETIONS_PER_CURSOR = 1_000
+
 
 @dataclass(slots=True, eq=False)
 class Activity:
@@ -41,9 +44,12 @@ class Activity:
 
 
 class Hub:
-    """The hub of a master; implements replication.interface.Listener."""
+    """The hub of a master; implements replication.interface.Listener.
 
-    def __init__(self, tasks: Tasks) -> None:
+    `prunes_deletions`: returns whether the state keeps only the newest deletions.
+    """
+
+    def __init__(self, tasks: Tasks, prunes_deletions: Callable[[], bool] = lambda: False) -> None:
         self.index = 0
         """The hub has received all effects up to this log index; 0 before the first."""
         self.budget = Budget()
@@ -51,6 +57,8 @@ class Hub:
         self._audience = Audience()
         self._fan_out = FanOut(self._by_follower, self.budget)
         self._tasks = tasks
+        self._prunes_deletions = prunes_deletions
+        self._deletions_since_cursors = 0
         self._is_taking_turns = False
         self._activities = set[Activity]()
         self._refusals: dict[Callable[[NotServing], None], None] = {}
@@ -61,6 +69,8 @@ class Hub:
         self.index = applied_index
         if not self._by_follower:
             return
+        if deletions and self._prunes_deletions():
+            self._deletions_since_cursors += len(deletions)
         waiting = deque(sorted(deletions))
         for effect in effects:
             while waiting and waiting[0].entry_index <= effect.entry_index:
@@ -198,6 +208,11 @@ class Hub:
         """Return whether further offers wait."""
         self._fan_out.take_turn()
         self._keep_budget()
+        if self._deletions_since_cursors >= DELETIONS_PER_CURSOR and not self._fan_out.waiting_offers:
+            self._deletions_since_cursors = 0
+            for subscription in self._all():
+                if subscription.following.follower.wants_deletions:
+                    subscription.pass_entries(self.index)
         return self._fan_out.waiting_offers > 0
 
     def _keep_budget(self) -> None:

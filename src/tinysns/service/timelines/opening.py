@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from tinysns.domain.positions import end_of, entry_of
 from tinysns.domain.posts import StoredPost
+from tinysns.service.timelines import gaps
 from tinysns.service.timelines.audience import Follows
 from tinysns.service.timelines.batches import Deleted, size_of
 from tinysns.service.timelines.progress import Progress, wants_deletions
@@ -25,6 +26,8 @@ from tinysns.wire.v1.sns_pb2 import TimelineRequest
 
 FIRST_PAGE_POSTS = 64
 _MAX_PAGE_DELETIONS = 512
+# Of all users, for one search. It reads those of each author that the user has ever followed, also outside the follow.
+_MAX_SEARCHED_DELETIONS = 50_000
 _USUAL_CHARACTER_BYTES = 4  # of memory; tiny posts and wide characters need more
 _CUT_SHARE = 0.95  # a long page is cut to this share of its limit, so that one cut is usually enough
 _MANY_FOLLOWS = 256  # their look-ups cost about a quarter of a full page
@@ -80,6 +83,7 @@ class Opening:
     backlog: Sequence[StoredPost]
     progress: Progress  # after the backlog, or after the posts that are skipped
     page: TimelinePage  # the first items after `progress`
+    has_forgotten_deletions: bool = False  # before `progress`; always false if the client wants none
 
 
 def read_opening(
@@ -96,11 +100,12 @@ def read_opening(
             page = TimelinePage(index)
         else:
             page = read_page(lookups, request.user, progress, None, Limits(FIRST_PAGE_POSTS, max_bytes))
-        return Opening(index, token, follows, backlog, progress, page)
+        has_forgotten_deletions = wants_deletions(request) and lookups.forgotten_deletions_index() > 0
+        return Opening(index, token, follows, backlog, progress, page, has_forgotten_deletions)
 
 
 def read_page(lookups: Lookups, user: str, progress: Progress, rest: Stretch | None, limits: Limits) -> TimelinePage:
-    """Return the items after `progress`. `rest`: that of the page before."""
+    """Return the items after `progress`. `rest`: that of the page before. Raise CallFailed (gaps.py)."""
     place = progress.deletion_place
     max_bytes = limits.page_bytes if place is None else limits.page_bytes // 2  # for each kind of item
     max_characters = max_bytes // _USUAL_CHARACTER_BYTES
@@ -118,11 +123,12 @@ def read_page(lookups: Lookups, user: str, progress: Progress, rest: Stretch | N
         if stretch:
             first = stretch.deletions[: max_deletions + 1]
             deletions = [deletion for deletion in first if not is_cut or deletion.entry_index <= whole_index]
+            deletions_index = deletions.pop().entry_index - 1 if len(deletions) > max_deletions else whole_index
         else:
-            deletions = [] if place is None else lookups.deletions(user, place, whole_index, max_deletions + 1)
-    if len(deletions) > max_deletions:  # no post may overtake the deletion that does not fit
+            deletions, deletions_index = _find_deletions(lookups, user, place, whole_index, max_deletions)
+    if deletions_index < whole_index:  # no post may overtake the deletion that does not fit
         is_cut = True
-        whole_index = deletions.pop().entry_index - 1
+        whole_index = deletions_index
         posts = [post for post in posts if post.position <= end_of(whole_index)]
     return TimelinePage(whole_index, posts, deletions, stretch.after(posts, deletions) if stretch and is_cut else None)
 
@@ -142,12 +148,24 @@ def _find_stretch(lookups: Lookups, view: ReadView, user: str, progress: Progres
     found, more = pages.timeline_keys(view, user, progress.position, follows * _POSTS_PER_FOLLOW)
     keys = found.within(room_bytes)
     whole_index = entry_of(keys.last_position) - 1 if more or keys != found else view.applied_index
-    max_deletions = room_bytes // _DELETION_BYTES
-    deletions = [] if place is None else lookups.deletions(user, place, whole_index, max_deletions + 1)
-    if len(deletions) > max_deletions:
-        whole_index = deletions.pop().entry_index - 1
-        keys = keys.up_to(end_of(whole_index))
-    return Stretch(whole_index, keys, deletions)
+    deletions, deletions_index = _find_deletions(lookups, user, place, whole_index, room_bytes // _DELETION_BYTES)
+    if deletions_index < whole_index:
+        keys = keys.up_to(end_of(deletions_index))
+    return Stretch(deletions_index, keys, deletions)
+
+
+def _find_deletions(
+    lookups: Lookups, user: str, place: tuple[int, int] | None, last_index: int, limit: int
+) -> tuple[list[StoredDeletion], int]:
+    """Return the next deletions up to the entry `last_index`, and the entry up to which they are complete."""
+    if place is None:
+        return [], last_index
+    gaps.check_not_forgotten(lookups, user, place[0])
+    last_index = min(last_index, lookups.end_of_deletions(place[0], _MAX_SEARCHED_DELETIONS))
+    deletions = lookups.deletions(user, place, last_index, limit + 1)
+    if len(deletions) > limit:
+        last_index = deletions.pop().entry_index - 1
+    return deletions, last_index
 
 
 def _fitting(posts: Sequence[StoredPost], max_bytes: int) -> Sequence[StoredPost]:
@@ -159,6 +177,8 @@ def _fitting(posts: Sequence[StoredPost], max_bytes: int) -> Sequence[StoredPost
 
 def _read_start(lookups: Lookups, request: TimelineRequest, index: int) -> tuple[Progress, Sequence[StoredPost]]:
     """Return where the pages of a new timeline begin, and its backlog."""
+    if wants_deletions(request):
+        gaps.check_not_lost(lookups, request)
     progress = Progress.of_request(request, index)
     backlog = list[StoredPost]()
     if request.newest and request.backlog:

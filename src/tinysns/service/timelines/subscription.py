@@ -29,6 +29,8 @@ class Subscription:
         self.queue = deque[Delivery]()
         self.queued_bytes = 0
         """The weight of the queue."""
+        self.passed_index = 0
+        """If not 0: the hub has offered all items up to this log index, which the client should learn (gaps.py)."""
         self._budget = budget
         self._proof, self._admitted_index = b"", FOREVER  # FOREVER: not admitted
         self._token, self._token_index = b"", 0  # newest token change in the log; can be after `_admitted_index`
@@ -62,6 +64,10 @@ class Subscription:
         self.following = following
         self._admitted_index = FOREVER
         self.drop()
+
+    def pass_entries(self, last_index: int) -> None:
+        self.passed_index = last_index
+        self.on_news()
 
     def end(self, sentence: str) -> None:
         self.ended = sentence

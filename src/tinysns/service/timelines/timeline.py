@@ -112,6 +112,7 @@ class Timeline:
         self._progress = Progress()
         self._seam_index = 0
         self._has_reached_seam = False
+        self._needs_cursors = False  # when it has caught up, because a resumption from its last post is slow or fails
         self._page_posts = FIRST_PAGE_POSTS  # the limit of the next page
         self._unsent = deque[News]()  # from the task, for `pull`
         self._sent: asyncio.Future[None] | None = None  # the task waits on this until the stream has sent `_unsent`
@@ -123,7 +124,8 @@ class Timeline:
     def has_news(self) -> bool:
         """Whether `pull` has work. That includes a dropped queue, for which the hub calls `on_news` only once."""
         subscription = self._subscription
-        return bool(self._unsent or self._sent or subscription.queued_bytes) or not subscription.collecting
+        has_live_news = subscription.queued_bytes or subscription.passed_index
+        return bool(self._unsent or self._sent or has_live_news) or not subscription.collecting
 
     @property
     def is_behind(self) -> bool:
@@ -168,6 +170,10 @@ class Timeline:
             whole_index = self._sources.hub.whole_index(subscription, taken) if taken.deleted else FOREVER
             if delivery := self._progress.deliver(taken, whole_index):
                 return delivery
+        if subscription.passed_index:
+            self._progress.pass_entries(subscription.passed_index)
+            subscription.passed_index = 0
+            return framing.with_cursors([], self._progress)[0]
         return None
 
     # -- changes of the state ------------------------------------------------------------------------------------------
@@ -244,6 +250,7 @@ class Timeline:
         self._subscription.admit(self._proof, opening.index)
         check_cursor(request.after_position, opening.index)
         self._progress = opening.progress
+        self._needs_cursors = opening.has_forgotten_deletions
         if request.until_now:
             self._seam_index = opening.index
             page = opening.page
@@ -281,6 +288,9 @@ class Timeline:
         messages = framing.of_page(page, self._progress, self._sources.message_limit_bytes)
         if self._request.until_now:
             return messages if self._has_reached_seam else framing.with_end_position(messages, self._seam_index)
+        self._needs_cursors |= bool(page.deletions)
+        if self._needs_cursors and self._has_reached_seam:
+            messages = framing.with_cursors(messages, self._progress)
         if self._state is State.STARTING and self._has_reached_seam:
             return framing.with_caught_up(messages, self._request, self._progress.position)
         return messages

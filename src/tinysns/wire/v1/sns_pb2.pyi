@@ -357,12 +357,14 @@ class PostsRequest(_message.Message):
     def __init__(self, timeline_of: _Optional[str] = ..., author: _Optional[str] = ..., cursor: _Optional[int] = ..., limit: _Optional[int] = ..., forwards: _Optional[bool] = ...) -> None: ...
 
 class PostPage(_message.Message):
-    __slots__ = ("posts", "more")
+    __slots__ = ("posts", "more", "timeline_cursor")
     POSTS_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
+    TIMELINE_CURSOR_FIELD_NUMBER: _ClassVar[int]
     posts: _containers.RepeatedCompositeFieldContainer[TimelinePost]
     more: bool
-    def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., more: _Optional[bool] = ...) -> None: ...
+    timeline_cursor: int
+    def __init__(self, posts: _Optional[_Iterable[_Union[TimelinePost, _Mapping]]] = ..., more: _Optional[bool] = ..., timeline_cursor: _Optional[int] = ...) -> None: ...
 
 class UsersRequest(_message.Message):
     __slots__ = ("followers_of", "followed_by", "cursor", "limit", "prefix", "count")

@@ -208,8 +208,12 @@ class SnsServicer:
 
     def Timeline(self, request, context):
         """Sends all posts of the users that this one follows, from the cursor on, in log order and without a gap. Then sends
-        new posts as they arrive, unless `until_now` is set. No cursor is too old, but posts that the service has removed
-        are left out. A cursor ahead of all posts is from another cluster, and fails with OUT_OF_RANGE, CURSOR_AHEAD.
+        new posts as they arrive, unless `until_now` is set. Posts that the service has removed are left out. A cursor
+        ahead of all posts is from another cluster, and fails with OUT_OF_RANGE, CURSOR_AHEAD.
+
+        With `deletions`, the timeline gets every deletion of its posts, or fails with OUT_OF_RANGE, RELOAD_NEEDED: after a
+        restore from a backup that is older than a cursor, or if a cursor is older than the last 10,000 deletions below
+        level 6. Then discard its posts, call GetPosts, and send a new request with that `timeline_cursor`.
 
         To survive a failure, update your request after each message that has a `cursor` or posts. Set `after_position` to
         the `cursor`, or else to the position of the last post. Clear `newest` and `backlog`. If the stream breaks, send
