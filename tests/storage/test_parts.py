@@ -39,9 +39,10 @@ COLUMNS = [(table, column) for table, columns in expected_tables().items() for c
 def database(tmp_path):
     with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
         machine.apply([entry(n, Command(1, n, write)) for n, write in enumerate(WRITES, start=1)], len(WRITES))
-        database = machine.database()
-    edit(database, "INSERT INTO ticks VALUES (1, 9)")
-    return database
+        path = machine.database()
+    edit(path, "INSERT INTO ticks VALUES (1, 9)")
+    edit(path, "INSERT INTO lost_entries(first_entry, last_entry) VALUES (1, 2)")
+    return path
 
 
 def read(database, cursor=None, rows=100):
@@ -94,9 +95,10 @@ def test_each_table_and_index_is_a_part():
 def test_the_digests_are_those_that_released_masters_compute(database):
     """If this fails, a rolling upgrade raises a false alarm. Give the changed part a new name instead."""
     digests = [*read(database).items(), *read(database, rows=1).items()]
-    for is_new, expected in ((False, "248b4a10682fa969"), (True, "278f39ea12c1bb80")):
-        found = repr([one for one in digests if (one[0] in ("ticks",)) == is_new])
-        assert hashlib.sha256(found.encode()).hexdigest()[:16] == expected
+    assert dict(digests)["ticks"].sha256.hex()[:16] == "34549ac63114bdf0"
+    assert dict(digests)["lost_entries"].sha256.hex()[:16] == "847921990c879dc2"
+    found = repr([item for item in digests if item[0] not in ("lost_entries", "ticks")])
+    assert hashlib.sha256(found.encode()).hexdigest()[:16] == "248b4a10682fa969"
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ import pytest
 from tests.storage.edits import LATER_SCHEMA
 from tests.storage.logs import CLUSTER, EXPIRY_TICKS, Log, entry, item_entry, lose_first_page, stage, ticks
 from tests.storage.plans import Statement, growing_steps, not_run, recording, statements_of_triggers
-from tinysns.domain.levels import NEWEST
+from tinysns.domain import levels
 from tinysns.domain.writes import Command, Deletion, Login, Register
 from tinysns.storage import backup_file, backups, pages, parts
 from tinysns.storage.database import remove_write_ahead_log
@@ -37,6 +37,7 @@ READS_ALL = {  # function: why it may
     "backups.prepare": "it checks a whole backup",
     "backups.salvage": "it copies what is readable",
     "retention.plan_expiry": "it counts the posts once, when the operator lowers the limit",
+    "lookups.forgotten_deletions_index": "the table lost_entries has one row for each restore",
     "lookups.digest": "it compares the whole states of members",
     "parts.digests": "it reads one slice of each table and index; test_parts.py checks that it seeks their start",
     "lookups.users": "List returns all users; users_page is the call for large sites",
@@ -85,7 +86,7 @@ def _write(machine: StateMachine) -> None:
     log.do(Register("bob", b"\1" * 32))
     with mock.patch("tinysns.storage.session_limit.MAX_SESSIONS", 0):
         machine.apply([entry(index := machine.applied_index + 1, Command(2, 1, Login("ann"), since=1))], index)
-    _apply(machine, LevelRise(NEWEST, 0))
+    _apply(machine, LevelRise(levels.NEWEST, 0))
     ticks(machine, EXPIRY_TICKS)
 
 
@@ -93,6 +94,9 @@ def _read(lookups: Lookups) -> None:
     lookups.newest("bob", 5)
     lookups.start_of_newest("bob", 5)
     lookups.deletions("bob", (0, 0), 100, 10)
+    lookups.end_of_deletions(0, 10)
+    lookups.forgotten_deletions_index()
+    lookups.is_lost(1)
     lookups.follow_spans("bob")
     lookups.following("bob")
     lookups.token_of("bob")

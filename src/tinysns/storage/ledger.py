@@ -62,6 +62,8 @@ class Changes:
     deleted_positions: set[int] = field(default_factory=set)
     ticks: list[tuple[int, int]] = field(default_factory=list)
     """(number, entry index)"""
+    pruning_deletions: int = 0
+    """how many of `deleted`, from the first on, came below the level WHOLE_DAY, at which each prunes the oldest one"""
     has_level_risen: bool = False
 
     def adds_post(self, author: str, position: int) -> bool:
@@ -250,6 +252,7 @@ class Ledger:
             return Outcome.NO_SUCH_POST
         changes.deleted.append((entry_index, author, position))
         changes.deleted_positions.add(position)
+        changes.pruning_deletions += self.level < levels.WHOLE_DAY
         return Outcome.DONE
 
     def _follow(self, user: str, target: str, position: int, changes: Changes) -> Outcome:
