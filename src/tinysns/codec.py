@@ -80,7 +80,7 @@ def read_command(message: sns_pb2.Command) -> Command | None:
         write = write_from_wire(message.keyed)
         if write is None or not key_session:
             return None
-    return Command(
+    values = (
         message.session,
         message.number,
         write,
@@ -90,6 +90,7 @@ def read_command(message: sns_pb2.Command) -> Command | None:
         message.by_operator,
         key_session,
     )
+    return tuple.__new__(Command, values)  # twice as fast as a call
 
 
 def write_from_wire(message: sns_pb2.Command) -> Write | None:

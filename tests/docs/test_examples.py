@@ -11,12 +11,15 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+import grpc
 import pytest
 
 from bench.stub import OPTIONS
 from tests.docs.pages import ROOT, blocks
 from tests.integration.forgiving_slave import FORGIVING
 from tinysns.local.local_cluster import LocalCluster
+from tinysns.wire.v1 import sns_pb2
+from tinysns.wire.v1.sns_pb2_grpc import SnsStub
 
 RECIPE, ACCOUNTS = blocks("docs/grpc.md", ("python",))
 BUILD_AND_RUN = {
@@ -28,6 +31,20 @@ BUILD_AND_RUN = {
 
 def test_the_recipe_has_the_options_that_tests_and_benchmarks_use() -> None:
     assert {name: int(value) for name, value in re.findall(r'"(grpc\.\S+)", ([\d_]+)', RECIPE)} == OPTIONS
+
+
+@pytest.mark.cluster
+async def test_the_lines_for_accounts_protect_a_name(tmp_path: Path) -> None:
+    with LocalCluster(tmp_path, 1) as cluster:
+        cluster.start()
+        await cluster.ready()
+        credentials = grpc.ssl_channel_credentials(cluster.ca.read_bytes())
+        options = [("grpc.default_authority", "master.tinysns")]
+        with grpc.secure_channel(cluster.client_masters["h1"], credentials, options) as channel:
+            names = {"sns": SnsStub(channel), "pb": sns_pb2}
+            await asyncio.to_thread(exec, f"import hashlib, secrets, uuid\n{ACCOUNTS}", names)
+        async with cluster.client() as client:
+            assert await client.user("cora", token=names["token"]).verify_token()
 
 
 @asynccontextmanager

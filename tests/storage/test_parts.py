@@ -32,7 +32,12 @@ WRITES = (
     Post("bob", ("hi",)),
     Deletion("ann", 7 << 16 | 4),
 )
-COLUMNS = [(table, column) for table, columns in expected_tables().items() for column in columns if table != "meta"]
+COLUMNS = [
+    (table, column)
+    for table, columns in expected_tables().items()
+    for column in columns
+    if table not in ("meta", "older_sessions")
+]
 
 
 @pytest.fixture
@@ -40,6 +45,7 @@ def database(tmp_path):
     with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
         machine.apply([entry(n, Command(1, n, write)) for n, write in enumerate(WRITES, start=1)], len(WRITES))
         path = machine.database()
+    edit(path, "INSERT INTO older_sessions SELECT * FROM sessions")  # these rows do not count
     edit(path, "INSERT INTO ticks VALUES (1, 9)")
     edit(path, "INSERT INTO lost_entries(first_entry, last_entry) VALUES (1, 2)")
     return path
@@ -89,7 +95,10 @@ def test_the_data_of_a_later_release_takes_every_write_and_compares_as_equal(dat
 
 def test_each_table_and_index_is_a_part():
     with closing(connect_empty()) as empty:
-        assert {name for (name,) in empty.execute("SELECT name FROM sqlite_master WHERE rootpage")} == PARTS.keys()
+        assert {name for (name,) in empty.execute("SELECT name FROM sqlite_master WHERE rootpage")} == {
+            *PARTS,
+            "older_sessions",
+        }
 
 
 def test_the_digests_are_those_that_released_masters_compute(database):
@@ -138,6 +147,11 @@ def test_a_value_of_another_type_is_found(database, table, statement):
     assert changed_by(lambda: edit(database, statement), database)[0] == table
 
 
+def test_a_change_of_a_moved_session_is_blamed_on_the_sessions(database):
+    edit(database, "DELETE FROM sessions")
+    assert changed_by(lambda: edit(database, "UPDATE older_sessions SET last = 99"), database) == ["sessions"]
+
+
 def test_a_part_that_cannot_be_read_has_no_digest_that_could_agree(database):
     lose_first_page(database, "posts")
     edit(database, "DROP INDEX followed")
@@ -150,6 +164,7 @@ def test_a_part_that_cannot_be_read_has_no_digest_that_could_agree(database):
         "INSERT INTO posts VALUES ('ann', 0, 0, 'expired, but not swept')",
         "INSERT INTO sessions VALUES (9, 1, 0, x'', x'')",
         "UPDATE meta SET installed_index = 3, swept_position = 5, forgotten_index = 1, limit_posts = 7, level = 3",
+        "DELETE FROM sessions",  # its copy in older_sessions counts then
         "DROP INDEX post_keys",
         "ALTER TABLE posts ADD COLUMN likes INTEGER DEFAULT 1",
         "CREATE INDEX by_time ON posts(time_unix_ns, author, position, text)",

@@ -1,5 +1,6 @@
 """A write is executed at most once, however late it is repeated, and a session lasts a day."""
 
+import random
 import runpy
 import tempfile
 from collections import Counter
@@ -28,11 +29,13 @@ from tests.storage.logs import (
     ticks,
 )
 from tinysns.domain.levels import ALL_NUMBERED, WHOLE_DAY
-from tinysns.domain.writes import Command, Login, Outcome, Post
+from tinysns.domain.writes import Command, Effect, Login, Outcome, Post
+from tinysns.storage import session_rows
 from tinysns.storage import sessions as session_table
 from tinysns.storage.entries import LevelRise
 from tinysns.storage.ledger import Changes, Ledger
 from tinysns.storage.session_limit import LIFETIME_ENTRIES, MAX_SESSIONS, SessionLimit
+from tinysns.storage.session_rows import ALL_SESSIONS
 from tinysns.storage.state import StateMachine
 from tinysns.storage.ticks import TICKS_PER_EXPIRY, Tick
 
@@ -78,7 +81,7 @@ def create(folder: Path, level: int) -> StateMachine:
 
 
 def rows(machine: StateMachine) -> int:
-    return machine._opened.writer.execute("SELECT count(*) FROM sessions").fetchone()[0]
+    return machine._opened.writer.execute(f"SELECT count(*) FROM {ALL_SESSIONS}").fetchone()[0]
 
 
 def with_ticks(drawn: Drawn, rises_at: int) -> list[Entry]:
@@ -101,6 +104,8 @@ def test_members_execute_each_write_once_and_agree_whatever_their_batches(
         tempfile.TemporaryDirectory() as one,
         tempfile.TemporaryDirectory() as two,
         mock.patch.multiple("tinysns.storage.ticks", KEPT_TICKS=2, TICKS_PER_EXPIRY=1),
+        mock.patch.multiple(session_rows, _NEW_PER_STEP=2, _NEW_PER_ROUND=4, _MAX_STEP_ROWS=(1, 2)),
+        mock.patch.object(session_table, "_CACHED_RECORDS", 1),
     ):
         first, other = (create(Path(folder), ALL_NUMBERED) for folder in (one, two))
         expected = [effect for index, content in log for effect in first.apply([(index, content)], index)]
@@ -162,21 +167,34 @@ def test_an_expired_session_may_begin_again_also_before_it_is_deleted(machine: S
 
 
 @pytest.mark.parametrize("is_idle", [False, True])
-def test_expired_rows_are_deleted_gradually_through_restarts(tmp_path: Path, is_idle: bool) -> None:
+def test_rows_move_and_expired_ones_are_deleted_gradually_through_restarts(
+    tmp_path: Path, is_idle: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def begin(machine: StateMachine, sessions: list[int]) -> list[Effect]:
+        index = machine.applied_index + 1
+        return machine.apply([entry(index, *(Command(session, 1, Login("ann")) for session in sessions))], index)
+
+    for name, value in (("_NEW_PER_STEP", 10), ("_NEW_PER_ROUND", 100), ("_MAX_STEP_ROWS", (40, 40))):
+        monkeypatch.setattr(session_rows, name, value)
+    rng = random.Random(0)
+    adjacent, kept = [*range(1, 201)], [rng.getrandbits(64) for _ in range(200)]
     with closing(create(tmp_path, WHOLE_DAY)) as machine:
-        for sessions in (range(1, 201), range(-1 % (1 << 64), -200 % (1 << 64), -1)):
-            index = machine.applied_index + 1
-            machine.apply([entry(index, *(Command(session, 1, Login("ann")) for session in sessions))], index)
-            ticks(machine, EXPIRY_TICKS // 2)  # the later sessions stay, and the sweeper meets them first
-        assert rows(machine) == 399
-    for _ in range(20):
+        for sessions in (adjacent, kept):
+            begin(machine, sessions)
+            ticks(machine, EXPIRY_TICKS // 2)
+        assert rows(machine) == 400
+    for n in range(30):
         with closing(StateMachine.open(tmp_path / "state", CLUSTER)) as machine:
-            before = digest(machine)[1]
-            machine.tidy() if is_idle else machine.apply([], machine.applied_index + 1)
-            machine.apply([], machine.applied_index + 1)
-            assert digest(machine)[1] == before
-            left = rows(machine), machine.has_dropped_rows
-    assert left == (199, False)
+            if n == 10:  # the first round had begun before the expiry
+                ticks(machine, TICKS_PER_EXPIRY)
+            if is_idle:
+                machine.tidy()
+            else:
+                kept += [effect.command.session for effect in begin(machine, [rng.getrandbits(64) for _ in range(10)])]
+    with closing(StateMachine.open(tmp_path / "state", CLUSTER)) as machine:
+        assert (rows(machine), machine.has_dropped_rows) == (len(kept), False)
+        assert machine._opened.writer.execute("SELECT count(*) FROM sessions").fetchone()[0] < len(kept) / 3
+        assert not any(effect.fresh for effect in begin(machine, kept))
 
 
 def test_memory_holds_only_recent_sessions(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

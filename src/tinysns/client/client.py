@@ -34,7 +34,7 @@ from tinysns.client.write_queue import WriteQueue
 from tinysns.domain.addresses import BadAddress, router_list
 from tinysns.domain.writes import SESSION_WINDOW
 from tinysns.rpc.bearer import check_token
-from tinysns.rpc.call_id import random_session
+from tinysns.rpc.call_id import adjacent_sessions
 from tinysns.rpc.channels import Opener
 from tinysns.rpc.lookup import look_up
 from tinysns.rpc.tls import MASTER, ROUTER, opener_for_clients
@@ -85,6 +85,7 @@ class Client(Reads):
         waits = Waits(on_wait, seconds) if on_wait else Waits.logged(seconds, lambda: pool.problem)
         super().__init__(Picker(pool), limits, waits, token, self._require_connected)
         self._to_router = opener_for_clients(ca, ROUTER)
+        self._new_session = adjacent_sessions()
         self._routes: Routes | None = None
         self._queues = WeakSet[WriteQueue]()  # weak, so that programs need not close each user
         self._state: Literal["new", "connected", "closed"] = "new"
@@ -192,7 +193,7 @@ class Client(Reads):
             self._tasks,
             self._limits,
             self._waits,
-            Outbox(random_session),
+            Outbox(self._new_session),
             window,
             rests=rests,
             on_submit=self._require_connected,

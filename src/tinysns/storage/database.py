@@ -5,7 +5,7 @@ import logging
 import shutil
 import sqlite3
 import time
-from collections.abc import Iterator, Mapping, Sequence, Sized
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
 
@@ -47,11 +47,10 @@ _TRUNCATE_WAIT_SECONDS = 0.02
 _LOCKED_WAIT_MS = 20
 _SPARE_BYTES = 64 * 1024 * 1024  # stay free beside the reserve while an index is added: the log can grow meanwhile
 
-# Each transaction lets a sweeper look at _SWEPT_ROWS rows, and at _SWEPT_ROWS_PER_ROW more for each row that it writes
-# to that table. A round through the posts thus ends long before the next mark, and at most one session in eight has
-# expired.
+# Each transaction lets the sweeper look at _SWEPT_ROWS rows, and at _SWEPT_ROWS_PER_POST more for each post that it
+# writes. The table holds up to twice the limit, so a round ends long before the next mark.
 _SWEPT_ROWS = 16
-_SWEPT_ROWS_PER_ROW = 8
+_SWEPT_ROWS_PER_POST = 8
 # A transaction that only sweeps takes steps of so many rows, for so long. Writes wait for it.
 _SWEEP_STEP_ROWS = 128
 _SWEEP_SECONDS = 0.02
@@ -154,7 +153,10 @@ class Database:
             _write_tokens(database, changes.tokens)
         sessions = ledger.sessions
         write_sessions(database, sessions.changed)
-        self._sweep(ledger, _rows_to_sweep(changes.posts), _rows_to_sweep(sessions.changed))
+        swept_rows = _SWEPT_ROWS + _SWEPT_ROWS_PER_POST * len(changes.posts)
+        self._sweeper.sweep(database, ledger.retention.gone_position, swept_rows)
+        if not sessions.limit:
+            self._session_sweeper.keep_up(database, sessions.forgotten_index, sessions.begun)
         database.execute(
             "UPDATE meta SET applied_index = ?, forgotten_index = ?, refused_index = ?,"
             " swept_position = ?, swept_index = ?, swept_session = ?,"
@@ -172,20 +174,21 @@ class Database:
 
     def has_dropped_rows(self, ledger: Ledger) -> bool:
         """Return whether rows of expired posts or sessions may be left."""
-        has_posts = self._sweeper.swept_position < ledger.retention.gone_position
-        return has_posts or self._session_sweeper.swept_index < _index_to_sweep(ledger)
+        return self._sweeper.swept_position < ledger.retention.gone_position or self._has_expired_sessions(ledger)
 
     def sweep(self, ledger: Ledger) -> None:
         """Delete rows of expired posts and sessions for a short time, inside the open transaction."""
         end = time.monotonic() + _SWEEP_SECONDS
         while self.has_dropped_rows(ledger):
-            self._sweep(ledger, _SWEEP_STEP_ROWS, _SWEEP_STEP_ROWS)
+            self._sweeper.sweep(self.writer, ledger.retention.gone_position, _SWEEP_STEP_ROWS)
+            if self._has_expired_sessions(ledger):
+                self._session_sweeper.step(self.writer, ledger.sessions.forgotten_index)
             if time.monotonic() > end:
                 return
 
-    def _sweep(self, ledger: Ledger, post_rows: int, session_rows: int) -> None:
-        self._sweeper.sweep(self.writer, ledger.retention.gone_position, post_rows)
-        self._session_sweeper.sweep(self.writer, _index_to_sweep(ledger), session_rows)
+    def _has_expired_sessions(self, ledger: Ledger) -> bool:
+        sessions = ledger.sessions  # their limit deletes its rows at once
+        return not sessions.limit and self._session_sweeper.swept_index < sessions.forgotten_index
 
     def copy_to_database(self, mode: str) -> None:
         """Copy the write-ahead log to the database. Call this after a commit beyond `copied_index`, or prevent commits.
@@ -207,14 +210,6 @@ class Database:
         """Return the size of the free pages. SQLite fills them before the file grows."""
         query = "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size"
         return int(self.checkpointer.execute(query).fetchall()[0][0])
-
-
-def _rows_to_sweep(written: Sized) -> int:
-    return _SWEPT_ROWS + _SWEPT_ROWS_PER_ROW * len(written)
-
-
-def _index_to_sweep(ledger: Ledger) -> int:
-    return 0 if ledger.sessions.limit else ledger.sessions.forgotten_index  # the limit deletes its rows at once
 
 
 def _index_post_keys(database: sqlite3.Connection, path: Path, reserve_bytes: int) -> None:

@@ -99,7 +99,11 @@ class Ledger:
         sessions.begin_entry(entry_index)
         for command in commands:
             earlier_posts = len(changes.posts)
-            answer = self._recall(command)
+            answer = sessions.recall(command.session, command.number, command.since, command.proof)
+            if command.number == 1:
+                answer = self._recall_first(command, answer)
+            if answer is None and command.key_session:
+                answer = self._repeat_key(command)
             fresh = answer is None
             if answer is None:
                 size = _numbers_taken(command.write)
@@ -122,7 +126,8 @@ class Ledger:
                     sessions.remember(command.session, command.number, answer, command.proof)
                     if command.key_session:
                         sessions.remember(command.key_session, 1, answer, command.proof)
-            effects.append(Effect(entry_index, command, answer, fresh, changes.posts[earlier_posts:]))
+            effect = entry_index, command, answer, fresh, changes.posts[earlier_posts:]
+            effects.append(tuple.__new__(Effect, effect))  # twice as fast as a call
         # Commands of earlier releases have no `since`. Those releases did not limit the number of sessions.
         if sessions.limit and any(effect.command.since for effect in effects):
             sessions.drop_excess(sessions.limit)
@@ -152,16 +157,14 @@ class Ledger:
         self.follows.committed()
         self.sessions.committed()
 
-    def _recall(self, command: Command) -> Answer | None:
-        """Return the answer to a command that must not be executed, or None."""
-        sessions = self.sessions
-        answer = sessions.recall(command.session, command.number, command.since, command.proof)
-        if command.number == 1:
-            if answer is OTHER_TOKEN:
-                answer = self._recall_for_owner(command.session, command)
-            if answer is None and self._may_have_been_refused(command):
-                return sessions.expired(never_executed=True)
-        return self._repeat_key(command) if answer is None and command.key_session else answer
+    def _recall_first(self, command: Command, answer: Answer | None) -> Answer | None:
+        """Correct the answer of the session table to a write with number 1, which can be a key."""
+        if answer is OTHER_TOKEN:
+            answer = self._recall_for_owner(command.session, command)
+        is_post = isinstance(command.write, Post) and command.write.texts
+        if answer is None and is_post and command.since < self.refused_index:  # perhaps a late copy of a refused one
+            return self.sessions.expired(never_executed=True)
+        return answer
 
     def _repeat_key(self, command: Command) -> Answer | None:
         """If the command's key has an answer, store that for the command as well, and return it."""
@@ -194,10 +197,6 @@ class Ledger:
         else:
             self.refused_index = entry_index
         return answer
-
-    def _may_have_been_refused(self, first: Command) -> bool:
-        """Return whether the first write of a session can be a late copy of a post that got NO_SPACE."""
-        return first.since < self.refused_index and isinstance(first.write, Post) and bool(first.write.texts)
 
     def _may(self, command: Command) -> bool:
         """Return whether the sender of this command may make its write.

@@ -12,7 +12,7 @@ from tinysns.domain.paging import MAX_PAGE_USERS
 from tinysns.domain.posts import StoredPost
 from tinysns.storage import pages
 from tinysns.storage.schema import FOREVER
-from tinysns.storage.session_rows import EXPIRED_INDEX
+from tinysns.storage.session_rows import ALL_SESSIONS, EXPIRED_INDEX
 from tinysns.storage.views import ReadView, Source, Views
 
 
@@ -265,7 +265,7 @@ def _digest(view: ReadView) -> str:
             (view.gone_position(),),
         ),
         view.database.execute(
-            "SELECT session, last, used_index, answers, owner FROM sessions"
+            f"SELECT session, last, used_index, answers, owner FROM {ALL_SESSIONS}"
             f" WHERE used_index > {EXPIRED_INDEX} ORDER BY session"
         ),
         view.database.execute("SELECT name, token_sha256 FROM accounts ORDER BY name"),

@@ -17,7 +17,7 @@ from tinysns.domain.comparison import MIN_SLICE_ROWS, Cursor, Digest
 from tinysns.domain.positions import end_of
 from tinysns.domain.posts import StoredPost
 from tinysns.storage.schema import FOREVER, POST_KEY, POST_VALUES, lacks_post_keys
-from tinysns.storage.session_rows import EXPIRED_INDEX
+from tinysns.storage.session_rows import ALL_SESSIONS, EXPIRED_INDEX
 from tinysns.storage.views import ReadView
 
 # One statement joins the values of many rows, because a step for each row would wait for the GIL each time. If a joined
@@ -54,6 +54,7 @@ class Part:
     where: str = "1"
     index: str = ""
     added: tuple[str, ...] = ()  # the values that it did not have at first
+    source: str = ""  # a query that stands for the table
 
     @property
     def name(self) -> str:
@@ -66,7 +67,7 @@ class Part:
         joined = (f"CAST(group_concat({_JOINED.get(name, name).format(name)}) AS BLOB)" for name in columns)
         return f"""
         SELECT count(*), {", ".join(joined)} FROM (
-          SELECT {", ".join(columns)} FROM {self.table} {self.index and f"INDEXED BY {self.index}"}
+          SELECT {", ".join(columns)} FROM {self.source or self.table} {self.index and f"INDEXED BY {self.index}"}
           WHERE {self.where} {after} ORDER BY {key} LIMIT ?
         )"""
 
@@ -81,7 +82,7 @@ PARTS = {
         Part("posts", POST_KEY, POST_VALUES, _KEPT_POST, added=tuple(StoredPost._field_defaults)),
         Part("deletions", ("number",), ("entry", "author", "position")),
         Part("lost_entries", ("last_entry",), ("first_entry",)),
-        Part("sessions", ("session",), ("last", "used_index", "answers", "owner"), _LIVE_SESSION),
+        Part("sessions", ("session",), ("last", "used_index", "answers", "owner"), _LIVE_SESSION, source=ALL_SESSIONS),
         Part("ticks", ("number",), ("entry",)),
         Part("follows", ("target", "user", "since"), where=f"until = {FOREVER}", index="followers"),
         Part("follows", ("user", "until", "target", "since"), index="followed"),

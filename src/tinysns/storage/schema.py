@@ -52,7 +52,7 @@ _OF_SESSIONS = (
 _OWNER = "owner BLOB NOT NULL DEFAULT x''"
 ADDED_COLUMNS = {"sessions": (_OWNER,), "posts": tuple(map(_post_column, StoredPost._field_defaults))}
 """The definitions of the columns that older data lacks, by table. `complete_schema` has those of meta."""
-FIRST_VERSIONS = {"accounts": 3, "deletions": 4, "ticks": 6, "lost_entries": 6}
+FIRST_VERSIONS = {"accounts": 3, "deletions": 4, "older_sessions": 6, "ticks": 6, "lost_entries": 6}
 """The tables that older data lacks, each with the version or level from which a database always has it."""
 _ACCOUNTS = """
 CREATE TABLE IF NOT EXISTS accounts(
@@ -70,6 +70,14 @@ CREATE TABLE IF NOT EXISTS deletions(
 CREATE INDEX IF NOT EXISTS deleted_by_entry ON deletions(entry);
 CREATE INDEX IF NOT EXISTS deleted_by_author ON deletions(author, entry, position)
 """
+_SESSION_COLUMNS = f"""(
+  session INTEGER PRIMARY KEY,
+  last INTEGER NOT NULL,
+  used_index INTEGER NOT NULL,
+  answers BLOB NOT NULL,
+  {_OWNER}
+)"""
+_OLDER_SESSIONS = f"CREATE TABLE IF NOT EXISTS older_sessions{_SESSION_COLUMNS}"
 _TICKS = "CREATE TABLE IF NOT EXISTS ticks(number INTEGER PRIMARY KEY, entry INTEGER NOT NULL)"
 _LOST_ENTRIES = "CREATE TABLE IF NOT EXISTS lost_entries(last_entry INTEGER PRIMARY KEY, first_entry INTEGER NOT NULL)"
 # Timelines need the follows that end after a cursor, and must not read the others. Earlier releases can also open a
@@ -91,7 +99,7 @@ _TABLES = f"""
 -- limit_posts: the retention limit of the cluster; 0 or {FOREVER}: none; {UNKNOWN_LIMIT}: not known yet.
 -- swept_position: rows up to it are deleted. level: the features that all members can apply.
 -- refused_index: the last entry that has refused a post for lack of space without storing the answer.
--- swept_index: forgotten_index after the last round of deleting expired sessions. The next goes on at swept_session.
+-- swept_index: forgotten_index after the last round through all sessions. The next goes on at swept_session.
 CREATE TABLE meta(
   id INTEGER PRIMARY KEY CHECK (id = 1),
   cluster_id TEXT NOT NULL,
@@ -131,17 +139,12 @@ CREATE TABLE posts(
 ) WITHOUT ROWID;
 {_POST_KEYS};
 
--- Sessions and idempotency keys.
+-- Sessions and idempotency keys. From level 6 on, rows move to older_sessions, where they count unless this has one.
 -- session: the 64 bits as a signed number. last: the number of its last executed write, made by log entry used_index.
 -- answers: of the last writes, oldest first, 8 bytes each, little-endian: position << 4 | outcome.
 -- owner: the SHA-256 of the token that its first write came with; empty: none did.
-CREATE TABLE sessions(
-  session INTEGER PRIMARY KEY,
-  last INTEGER NOT NULL,
-  used_index INTEGER NOT NULL,
-  answers BLOB NOT NULL,
-  {_OWNER}
-);
+CREATE TABLE sessions{_SESSION_COLUMNS};
+{_OLDER_SESSIONS};
 
 -- The log entries that have counted the minutes of the last day.
 {_TICKS};
@@ -267,6 +270,7 @@ def complete_schema(database: sqlite3.Connection) -> None:
         if column.split()[0] not in columns_of(database, table):
             database.execute(f"ALTER TABLE {table} ADD COLUMN {column}")
     database.execute(_ACCOUNTS)
+    database.execute(_OLDER_SESSIONS)
     database.execute(_TICKS)
     database.execute(_FOLLOWED)
     database.executescript(_DELETIONS)

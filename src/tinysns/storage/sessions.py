@@ -49,6 +49,8 @@ class Sessions:
         self._entry_index = self._expired_index = 0
         self.changed: dict[int, SessionRecord | None] = {}
         """The records to write with the next commit; None: delete the row."""
+        self.begun = 0
+        """How many sessions have begun since the last commit."""
         self.forgotten_index = 0
         """Sessions that were last used up to this entry have expired."""
         self.limit: SessionLimit | None = None
@@ -83,6 +85,7 @@ class Sessions:
         packed = _ANSWER.pack(answer.position << _OUTCOME_BITS | answer.outcome)
         if number == 1 or (record := self._records[session]) is None:
             record = self._records[session] = SessionRecord(number, self._entry_index, packed, proof)
+            self.begun += 1
         else:
             record.last = number
             record.used_index = self._entry_index
@@ -107,6 +110,7 @@ class Sessions:
     def committed(self) -> None:
         """Call this when `changed` is stored."""
         self.changed.clear()
+        self.begun = 0
         self._records.committed()
 
     def _recall_unknown(self, number: int, since: int) -> Answer | None:
