@@ -3,7 +3,7 @@
 from bisect import bisect
 from dataclasses import dataclass, field
 
-from tinysns.domain.levels import WHOLE_DAY
+from tinysns.domain.levels import NEWEST, WHOLE_DAY
 from tinysns.domain.positions import entry_of, position_at
 from tinysns.domain.writes import (
     SESSION_WINDOW,
@@ -31,7 +31,7 @@ class _Session:
 
 
 class Model:
-    def __init__(self, level: int) -> None:
+    def __init__(self, level: int = NEWEST) -> None:
         self.level, self.index = level, 0
         self.users: dict[str, bytes] = {}  # with the hashes of their tokens
         self.follows: dict[tuple[str, str], list[list[int]]] = {}  # intervals of positions, [since, until)

@@ -40,6 +40,19 @@ async def main():
 for _ in range(10):
     asyncio.run(main())
 """
+_CREATED_BEFORE_THE_FORK = """
+import asyncio, multiprocessing, sys
+from tinysns.client import Client, Limits
+client = Client(sys.argv[1:], limits=Limits(deadline_seconds=60, connect_seconds=60))
+ada = client.user("ada")
+async def work():
+    async with client:
+        print((await ada.login()).position, (await client.user("ada").login()).position, flush=True)
+for _ in range(2):
+    child = multiprocessing.get_context("fork").Process(target=lambda: asyncio.run(work()))
+    child.start()
+    child.join()
+"""
 _WORKER = """
 import multiprocessing, sys
 from tinysns.client import BlockingClient, Limits
@@ -293,6 +306,11 @@ def test_children_of_a_program_with_an_open_client_do_not_crash(routers: list[st
 def test_a_program_that_imports_grpc_first_protects_its_children_with_the_variable(routers: list[str]) -> None:
     done = run(f"import grpc{_STARTS_CHILDREN}", *routers, GRPC_ENABLE_FORK_SUPPORT="0")
     assert done == (0, "0\n" * _CHILDREN, "")
+
+
+def test_children_do_not_share_the_sessions_of_a_client_or_user_from_before_the_fork(routers: list[str]) -> None:
+    status, positions, errors = run(_CREATED_BEFORE_THE_FORK, *routers)
+    assert (status, len(set(positions.split()))) == (0, 4), errors
 
 
 def test_a_program_keeps_its_own_choice_of_fork_support() -> None:

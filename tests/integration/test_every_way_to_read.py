@@ -135,7 +135,7 @@ class Run:
     async def change_token(self, name: str) -> None:
         """Register or free the name. A new token ends its open timelines."""
         earlier, token = await self.client_of(name), self.random.choice(("", f"token-{len(self.model.posts)}"))
-        await earlier.user(name).register(token)
+        await (earlier.user(name).register(token) if token else earlier.user(name).revoke())
         self.model.tokens[name] = token
         if not token:
             return

@@ -109,7 +109,7 @@ async def test_exactly_the_member_with_one_wrong_row_is_found_among_other_faults
     async with running(tmp_path, 3 + seed % 2, with_network=True) as cluster:
         victim = cluster.members[random.Random(seed).choice(cluster.nodes)]
         await under_faults(cluster, seed, lambda: corrupt(victim, EDITS[table]))
-        assert causes(cluster) == {victim.node: table}
+        assert causes(cluster) == {victim.node: table.removeprefix("older_")}
         # While another voter is down, the victim stands alone against too few others.
         blame = rf"the data of h{victim.node} differs|\(h{victim.node} against|against h{victim.node}\)"
         assert [alarm for alarm in cluster.alarms.found if not re.search(blame, alarm)] == []

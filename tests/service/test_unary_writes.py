@@ -179,15 +179,16 @@ async def test_a_call_without_a_deadline_waits_for_a_limited_time(tmp_path: Path
 
 
 @pytest.mark.parametrize(
-    ("outcome", "code", "info"),
+    ("answer", "code", "info"),
     [
-        (writes.Outcome.NO_SPACE, "RESOURCE_EXHAUSTED", ("NO_SPACE", False)),
-        (writes.Outcome.SESSION_EXPIRED, "UNAVAILABLE", ("NOT_SERVING", False)),
-        (writes.Outcome.INVALID, "UNAVAILABLE", ("NOT_SERVING", False)),
+        (writes.Answer(writes.Outcome.NO_SPACE), "RESOURCE_EXHAUSTED", ("NO_SPACE", True)),
+        (writes.Answer(writes.Outcome.NO_SPACE, expected=1), "RESOURCE_EXHAUSTED", ("NO_SPACE", False)),
+        (writes.Answer(writes.Outcome.SESSION_EXPIRED), "UNAVAILABLE", ("NOT_SERVING", False)),
+        (writes.Answer(writes.Outcome.INVALID), "UNAVAILABLE", ("NOT_SERVING", False)),
     ],
 )
 async def test_no_outcome_of_a_post_that_was_not_stored_looks_like_a_success(
-    master: Member, outcome: writes.Outcome, code: str, info: tuple[str, bool]
+    master: Member, answer: writes.Answer, code: str, info: tuple[str, bool]
 ) -> None:
-    master.submitter.submit = lambda _: asyncio.sleep(0, writes.Answer(outcome))
+    master.submitter.submit = lambda _: asyncio.sleep(0, answer)
     assert await fails(call(master, "CreatePost"), code) == info

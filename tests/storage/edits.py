@@ -14,6 +14,9 @@ EDITS = {
     "posts": "UPDATE posts SET text = 'pay 900' WHERE text = 'pay 100'",
     "deletions": "DELETE FROM deletions WHERE number = 1",
     "sessions": "UPDATE sessions SET owner = x'01' WHERE session = 1",
+    "older_sessions": "INSERT INTO older_sessions VALUES (-7, 1, 1, x'', x'')",
+    "ticks": "INSERT INTO ticks VALUES (0, 1)",
+    "lost_entries": "INSERT INTO lost_entries VALUES (1, 1)",
 }
 
 # An invented later release. Each table also gets the column names of all others, which can make a join ambiguous.

@@ -85,7 +85,7 @@ class Client(Reads):
         waits = Waits(on_wait, seconds) if on_wait else Waits.logged(seconds, lambda: pool.problem)
         super().__init__(Picker(pool), limits, waits, token, self._require_connected)
         self._to_router = opener_for_clients(ca, ROUTER)
-        self._new_session = adjacent_sessions()
+        self._new_session = adjacent_sessions().__next__
         self._routes: Routes | None = None
         self._queues = WeakSet[WriteQueue]()  # weak, so that programs need not close each user
         self._state: Literal["new", "connected", "closed"] = "new"

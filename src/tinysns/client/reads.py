@@ -57,8 +57,8 @@ class Reads(Pages):
         `after_position`: a cursor; 0 or None: the start.
         `newest`: start this many posts before the end, as in `history`; 0: at `after_position`.
         `only`: read only from these masters ("address:port").
-        `from_now`: leave out the existing posts. You get every post that is sent after this call. Open or read the
-        timeline at once: otherwise, it can also have other clients' posts from the seconds before this call.
+        `from_now`: leave out the existing posts. You get every post that is sent after this call, and perhaps other
+        clients' posts from the seconds before it. Open it before your other tasks post through another client.
         `deletions`: also return a DeletedPost for each post that is deleted after `after_position`. It comes after its
         post, also after an unfollow. It can come twice, or for a post that you have not received. With this
         option, `cursor` never passes an unread deletion, even with `newest` or `from_now`.
@@ -78,8 +78,7 @@ class Reads(Pages):
             )
 
         unanswered, limit = partial(self._unanswered, waiting, only), self._picker.read_limit(Work.TIMELINE, only)
-        pool = self._picker.pool
-        now = FromNow(pool.log_index if pool.route.order else None) if from_now else None
+        now = FromNow(self._picker) if from_now else None
         return Timeline(subscribe, after_position or 0, self._limits.deadline_seconds, unanswered, limit.slot, now)
 
     async def history(

@@ -144,6 +144,9 @@ class Timeline(AsyncIterator[TimelinePost]):
             raise
         return post
 
+    def _note_write(self) -> None:
+        self._note_end_of_wait()
+
     def __del__(self) -> None:
         if not self._is_closed:
             self.close()
@@ -154,7 +157,7 @@ class Timeline(AsyncIterator[TimelinePost]):
 
     def _note_use(self) -> None:
         if self._from_now is not None:
-            self._from_now.note_use()
+            self._from_now.note_use(self)
 
     def _note_end_of_wait(self) -> None:
         """If the program goes on before a master has set the start of `from_now`, that start could be too late."""

@@ -179,6 +179,8 @@ class WriteQueue:
         if len(self._outbox) >= self._window:
             raise RuntimeError("no room in the window: await room() before each submit")
         loop = asyncio.get_running_loop()
+        while self._picker.before_next_write:
+            self._picker.before_next_write.pop()._note_write()
         item.since = self._picker.pool.log_index
         seconds = deadline_seconds or self._limits.deadline_seconds
         timer = None if seconds == math.inf else loop.call_later(seconds, self._expire, item)

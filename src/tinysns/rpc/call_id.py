@@ -2,7 +2,7 @@
 
 import itertools
 import secrets
-from collections.abc import Callable
+from collections.abc import Iterator
 
 
 def random_session() -> int:
@@ -10,6 +10,9 @@ def random_session() -> int:
     return secrets.randbits(64) or 1
 
 
-def adjacent_sessions() -> Callable[[], int]:
-    """Return a source of consecutive ids from a random start, whose rows share pages in the masters' databases."""
-    return itertools.count(secrets.randbelow((1 << 64) - (1 << 48)) + 1).__next__
+def adjacent_sessions() -> Iterator[int]:
+    """Yield consecutive ids from a random start, whose rows share pages in the masters' databases.
+
+    The first `next` draws the start. Call it only after connecting, or forked processes would get the same ids.
+    """
+    yield from itertools.count(secrets.randbelow((1 << 64) - (1 << 48)) + 1)

@@ -191,7 +191,7 @@ class Ledger:
 
         The key stays free for a retry. If the session has no row either, `refused_index` keeps the refusal true.
         """
-        answer = Answer(Outcome.NO_SPACE, position_at(entry_index, 0))
+        answer = Answer(Outcome.NO_SPACE, position_at(entry_index, 0), expected=int(command.number == 1))
         if command.number > 1:
             self.sessions.remember(command.session, command.number, answer, command.proof)
         else:

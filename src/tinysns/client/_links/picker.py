@@ -8,7 +8,8 @@ import asyncio
 from collections import OrderedDict
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
-from weakref import WeakValueDictionary
+from typing import Protocol
+from weakref import WeakSet, WeakValueDictionary
 
 from tinysns.client._links.balancer import Balancer
 from tinysns.client._links.hedges import Budget, Race, Send
@@ -24,12 +25,18 @@ from tinysns.runtime.limiter import Shed
 from tinysns.runtime.time_limit import TimeLimit
 
 
+class WriteListener(Protocol):
+    def _note_write(self) -> None:
+        """Called once, before the client sends its next write."""
+
+
 class Picker:
     """Gives the sessions, reads and timelines of one client the links of its pool."""
 
     def __init__(self, pool: Pool) -> None:
         self.pool = pool
         self.resends = Resends()
+        self.before_next_write = WeakSet[WriteListener]()
         self.balancer = Balancer(pool.dial_for_reads)
         self._hedges = Budget()
         self._read_limits: dict[tuple[Work, frozenset[str]], ReadLimit] = {}

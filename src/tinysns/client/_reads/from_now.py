@@ -2,16 +2,18 @@
 
 Only a master knows the end of the log, and the asyncio client's `timeline` cannot wait for one. There are two cases:
 
-- The program waits for the timeline directly after the call, as with `async with` or `async for`, so it cannot cause a
-  post before a master has set the start. The call and this wait act like the call of a BlockingClient.
-- The program is *late*: it has done something else first, or has stopped waiting. The timeline then starts at the last
-  log entry that the client knew at the call. That covers its own writes, and otherwise lags by a router's heartbeat.
+- The program waits for the timeline directly after the call, as with `async with` or `async for`, until a master has
+  set the start. The call and this wait act like the call of a BlockingClient.
+- The program is *late*: it has done something else first, has stopped waiting, or writes from another task. The
+  timeline then starts at the last log entry that the client knew at the call. That covers its own writes, and otherwise
+  lags by a router's heartbeat.
 """
 
 import asyncio
 import time
 from contextlib import suppress
 
+from tinysns.client._links.picker import Picker, WriteListener
 from tinysns.client._reads.cursor import Cursor
 from tinysns.domain.positions import end_of
 from tinysns.wire.v1.sns_pb2 import TimelineRequest
@@ -21,18 +23,21 @@ _AT_ONCE_SECONDS = 0.0005
 
 
 class FromNow:
-    """Create it at the call. `known_index`: a log index that the cluster has reached; None before connecting."""
+    """Create it at the call."""
 
-    def __init__(self, known_index: int | None) -> None:
+    def __init__(self, picker: Picker) -> None:
         self.is_late = False
-        self._known_index = known_index
+        self._picker = picker
+        self._known_index = picker.pool.log_index if picker.pool.route.order else None
         self._is_decided = False
         with suppress(RuntimeError):  # without a loop in this thread, the elapsed time decides
             asyncio.get_running_loop().call_soon(self._decide, True)
         self._called_at = time.monotonic()
 
-    def note_use(self) -> None:
-        self._decide(time.monotonic() - self._called_at > _AT_ONCE_SECONDS)
+    def note_use(self, timeline: WriteListener) -> None:
+        if not self._is_decided:
+            self._decide(time.monotonic() - self._called_at > _AT_ONCE_SECONDS)
+            self._picker.before_next_write.add(timeline)
 
     def note_blocking_call(self) -> None:
         """Record that the call returns only once the timeline is open."""
