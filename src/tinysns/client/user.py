@@ -31,7 +31,7 @@ class User:
     async def register(self, token: str, *, new: bool = False) -> Answer:
         """Protect the name with this token, and send it with all later calls.
 
-        Use a random token, such as secrets.token_urlsafe(32), and store it first: a lost token cannot be recovered.
+        Use a random token, such as secrets.token_urlsafe(32), and store it first: only an operator can replace it.
         Raise Refusal with DENIED if the name has another token, and ValueError for a token that cannot be sent.
 
         `new`: raise Refusal with the reason NAME_TAKEN if the user exists. After Indefinite, retry with the same token.
