@@ -247,7 +247,13 @@ def test_a_host_that_is_cut_off_does_not_claim_to_know_the_leader() -> None:
 def test_why_works_on_a_host_without_events(log: tuple[Entry, ...]) -> None:
     found = said(known(log=log))
     assert found["leads"].startswith("unknown")
-    assert found["matters"].startswith("no warnings")
+    assert found["matters"].startswith("no warnings since ")
+
+
+@pytest.mark.parametrize("hours", [1, 25])
+def test_why_says_if_earlier_warnings_may_be_missing(hours: int) -> None:
+    host = known(log=(Entry(NOW - hours * 3600, "slave", 1, "INFO", "the first line after a reboot"), *known().log))
+    assert any("complete only since" in sentence for _, sentence in lines(host)) == (hours < 24)
 
 
 def test_after_a_reboot_the_last_crashes_come_from_the_journal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

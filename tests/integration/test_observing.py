@@ -148,8 +148,10 @@ def test_one_host_shows_the_logs_of_all_and_names_missing_hosts(service: LocalCl
     assert [line["at"] for line in lines] == sorted(line["at"] for line in lines)
     only = logs(service, "--host", "h1", "--since", "1d")
     assert {json.loads(line)["host"] for line in only.stdout.splitlines()} == {"h1"}
-    assert "complete only since" not in only.stderr
+    assert "the recent log of h1 is complete only since" in only.stderr
     runtime = load(service.folder / "h1/slave.toml", SlaveSettings).runtime
+    recent_log.write(runtime, recent_log.Entry(time.time() - 2 * 86400, "master", 1, "INFO", "two days ago"))
+    assert "complete only since" not in logs(service, "--host", "h1", "--since", "1d").stderr
     for _ in range(70):
         recent_log.write(runtime, recent_log.Entry(time.time(), "slave", 1, "INFO", "x" * 1000))
     assert "the recent log of h1 is complete only since" in logs(service, "--host", "h1").stderr

@@ -44,13 +44,14 @@ def test_every_user_of_the_host_can_read_the_log(folder: Path) -> None:
 def test_the_log_stays_small_and_keeps_the_newest_lines(folder: Path) -> None:
     log.info("y" * 2000)
     assert recent_log.read(folder)[0].text.endswith("y ...")
-    assert recent_log.complete_since(recent_log.read(folder)) == 0
+    recent_log.write(folder, recent_log.Entry(5.0, "slave", 1, "INFO", "the first line after a reboot"))
+    assert recent_log.complete_since(recent_log.read(folder)) == 5.0
     for number in range(1000):
         log.info("%d %s", number, "x" * 400)
     found = recent_log.read(folder)
     assert 100 < len(found) < 400
     assert found[-1].text.startswith("999 ")
-    assert recent_log.complete_since(found) == found[0].at
+    assert recent_log.complete_since(found) == found[1].at > found[0].at
 
 
 def test_a_line_that_was_cut_off_is_left_out(folder: Path) -> None:

@@ -207,11 +207,14 @@ def lines(known: Known) -> Iterator[tuple[str, str]]:
     yield "disk", known.disk
     recent = [entry for entry in known.log if entry.is_bad and known.at - entry.at < _RECENT_SECONDS]
     bad = [entry for entry in recent if not _repeats_a_cause(known, entry)]
+    begin = recent_log.complete_since(known.log)
+    is_partial = known.at - begin < _RECENT_SECONDS
     if not bad:
-        begin = recent_log.complete_since(known.log)
-        span = f"since {_clock(begin)}" if known.at - begin < _RECENT_SECONDS else "in the last 24 hours"
+        span = f"since {_clock(begin)}" if is_partial else "in the last 24 hours"
         yield "matters", f"no {'other ' if recent else ''}warnings {span}"
-    elif len(bad) > _SHOWN_WARNINGS:
+    elif is_partial:
+        yield "matters", f"the recent log is complete only since {_clock(begin)}; journalctl has earlier warnings"
+    if len(bad) > _SHOWN_WARNINGS:
         yield "matters", f"the last {_SHOWN_WARNINGS} of {len(bad)}; `sns logs --since 1d` shows the others"
     for entry in bad[-_SHOWN_WARNINGS:]:
         yield "matters", f"{_clock(entry.at)} {entry.kind}: {entry.sentence}"

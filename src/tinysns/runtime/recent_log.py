@@ -7,6 +7,7 @@ to the journal, and even if no process is running.
 import json
 import logging
 import os
+import time
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
 from logging.handlers import RotatingFileHandler
@@ -58,11 +59,11 @@ def read(folder: Path) -> list[Entry]:
 
 
 def complete_since(entries: Sequence[Entry]) -> float:
-    """Return the Unix time before which a rotation may have dropped lines from the result of `read`; else 0."""
+    """Return the Unix time before which a reboot or a rotation may have dropped lines from the result of `read`."""
     of_kinds = ([entry for entry in entries if entry.kind == kind] for kind in KINDS)
     # A file is rotated before the line that does not fit, so the two files then hold at least the size of one.
     full = (lines for lines in of_kinds if sum(len(_line(entry)) + 1 for entry in lines) >= _FILE_BYTES)
-    return max((lines[0].at for lines in full), default=0.0)
+    return max((lines[0].at for lines in full), default=entries[0].at if entries else time.time())
 
 
 def write(folder: Path, entry: Entry) -> None:
