@@ -203,6 +203,8 @@ async def test_the_error_after_a_move_has_the_command_that_fixes_it(
     error = (await sns("timeline", tag, status=1)).stderr
     assert str(file) in error
     assert not sns.sent, "a new playground has the same routers, too"
+    token_files.store(Cluster.at(service.client_routers, service.ca), tag, "of an interrupted registration")
+    assert str(file) in (await sns("timeline", tag, status=1)).stderr
     await asyncio.to_thread(subprocess.run, ("sh", "-c", error.splitlines()[-1]), check=True)
     await sns("timeline", tag)
 
