@@ -13,7 +13,18 @@ from tinysns.client.errors import Definite, Reason, Refusal, Unreachable, defini
 from tinysns.client.limits import Limits
 from tinysns.client.pipeline import PostPipeline
 from tinysns.client.waits import Waits
-from tinysns.domain.writes import SESSION_WINDOW, Answer, Login, Outcome, Register, Write, check_write, session_of_key
+from tinysns.domain.writes import (
+    SESSION_WINDOW,
+    Answer,
+    Deletion,
+    Login,
+    Outcome,
+    Post,
+    Register,
+    Write,
+    check_write,
+    session_of_key,
+)
 from tinysns.rpc.bearer import check_token
 from tinysns.rpc.failures import name_taken
 from tinysns.runtime.tasks import Tasks
@@ -179,7 +190,7 @@ class WriteQueue:
         if len(self._outbox) >= self._window:
             raise RuntimeError("no room in the window: await room() before each submit")
         loop = asyncio.get_running_loop()
-        while self._picker.before_next_write:
+        while self._picker.before_next_write and isinstance(item.write, Post | Deletion):
             self._picker.before_next_write.pop()._note_write()
         item.since = self._picker.pool.log_index
         seconds = deadline_seconds or self._limits.deadline_seconds

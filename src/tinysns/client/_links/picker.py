@@ -27,7 +27,7 @@ from tinysns.runtime.time_limit import TimeLimit
 
 class WriteListener(Protocol):
     def _note_write(self) -> None:
-        """Called once, before the client sends its next write."""
+        """Called once, before the client sends its next post or deletion."""
 
 
 class Picker:

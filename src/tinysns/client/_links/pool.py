@@ -74,6 +74,7 @@ class Pool:
         self.mover = Mover(self.choice, self.connected, self.homes)
         self.log_index = 0
         """Highest log index seen in routes and answers; 0 if none yet."""
+        self.log_index_at_connect = 0
         self.resuming = WeakSet[Waiting]()
         """The waits of timelines that have lost their master, and have no message from the next one yet."""
 
@@ -102,6 +103,7 @@ class Pool:
 
     async def connect(self, seconds: float) -> None:
         """Open the first links, and keep links from here on. Call this once, after the first `set_route`."""
+        self.log_index_at_connect = self.log_index
         self._tasks.start("keep links", self._keep())
         await self.connect_to_wanted(seconds)
 

@@ -4,9 +4,9 @@ Only a master knows the end of the log, and the asyncio client's `timeline` cann
 
 - The program waits for the timeline directly after the call, as with `async with` or `async for`, until a master has
   set the start. The call and this wait act like the call of a BlockingClient.
-- The program is *late*: it has done something else first, has stopped waiting, or writes from another task. The
-  timeline then starts at the last log entry that the client knew at the call. That covers its own writes, and otherwise
-  lags by a router's heartbeat.
+- The program is *late*: it has done something else first, has stopped waiting, or posts from another task. The
+  timeline then starts at the last log entry that the client knew at the call, or when it connected if that is later.
+  That covers its own writes, and otherwise lags by a router's heartbeat.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ class FromNow:
     def __init__(self, picker: Picker) -> None:
         self.is_late = False
         self._picker = picker
-        self._known_index = picker.pool.log_index if picker.pool.route.order else None
+        self._known_index = picker.pool.log_index
         self._is_decided = False
         with suppress(RuntimeError):  # without a loop in this thread, the elapsed time decides
             asyncio.get_running_loop().call_soon(self._decide, True)
@@ -45,11 +45,7 @@ class FromNow:
 
     def cursor(self, request: TimelineRequest) -> Cursor:
         if self.is_late:
-            if self._known_index is None:
-                raise RuntimeError(
-                    "a timeline with from_now was created before its client had connected; connect first"
-                )
-            return Cursor(request, skips_to=end_of(self._known_index))
+            return Cursor(request, skips_to=end_of(max(self._known_index, self._picker.pool.log_index_at_connect)))
         request.newest, request.backlog = 1, True
         return Cursor(request, skips_backlog=True)
 
