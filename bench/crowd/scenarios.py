@@ -76,7 +76,7 @@ def _standby(setup: Setup) -> Iterator[Measure]:
 def _no_router(setup: Setup) -> Iterator[Measure]:
     with setup.running(setup.sizes.users) as cluster, setup.library_clients(cluster) as crowd:
         cluster.local.kill("router")
-        time.sleep(_WITHOUT_ROUTER_SECONDS)
+        time.sleep(_WITHOUT_ROUTER_SECONDS)  # the fault must come while clients look for another router
         yield crowd.after_fault("no_router", cluster, signal.SIGKILL)
 
 

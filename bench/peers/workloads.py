@@ -93,7 +93,7 @@ def subscribers(cluster: Cluster, plan: Plan) -> Samples:
             return 1  # as a position, it lets the subscribers read from the beginning
 
         crowd, pids = Audience(reading, plan.subscribers, post, WAIT_SECONDS, _AUTHOR), cluster.pids()
-        time.sleep(cluster.connecting_seconds(plan.subscribers))
+        time.sleep(cluster.connecting_seconds(plan.subscribers))  # spare links must not count as delivery time
         cpu_us, _ = crowd.delivery_cpu_us(pids, plan.sample_seconds, _DELIVERY_SECONDS)
         silent = [watch(pids, plan.silent_seconds).cpu_percent] if plan.silent_seconds else []
         crowd.next_post_seconds()  # proves that all were still subscribed

@@ -213,7 +213,7 @@ def lines(known: Known) -> Iterator[tuple[str, str]]:
         span = f"since {_clock(begin)}" if is_partial else "in the last 24 hours"
         yield "matters", f"no {'other ' if recent else ''}warnings {span}"
     elif is_partial:
-        yield "matters", f"the recent log is complete only since {_clock(begin)}; journalctl has earlier warnings"
+        yield "matters", f"the recent log is complete only since {_clock(begin)}; for earlier lines, use journalctl"
     if len(bad) > _SHOWN_WARNINGS:
         yield "matters", f"the last {_SHOWN_WARNINGS} of {len(bad)}; `sns logs --since 1d` shows the others"
     for entry in bad[-_SHOWN_WARNINGS:]:

@@ -190,6 +190,7 @@ class WriteQueue:
         if len(self._outbox) >= self._window:
             raise RuntimeError("no room in the window: await room() before each submit")
         loop = asyncio.get_running_loop()
+        # A timeline with from_now that is still opening must not miss this write. Other kinds never appear in it.
         while self._picker.before_next_write and isinstance(item.write, Post | Deletion):
             self._picker.before_next_write.pop()._note_write()
         item.since = self._picker.pool.log_index

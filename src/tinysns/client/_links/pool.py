@@ -75,6 +75,7 @@ class Pool:
         self.log_index = 0
         """Highest log index seen in routes and answers; 0 if none yet."""
         self.log_index_at_connect = 0
+        """Where a timeline with `from_now` starts if it was created before the client connected."""
         self.resuming = WeakSet[Waiting]()
         """The waits of timelines that have lost their master, and have no message from the next one yet."""
 
