@@ -43,6 +43,12 @@
         name: tinysns.cluster.release
         tasks_from: raise_level.yml
 
+    - name: Wait for the page checksums
+      ansible.builtin.import_role:
+        name: tinysns.cluster.release
+        tasks_from: await_checksums.yml
+      when: not ansible_check_mode
+
     - name: Show the result
       ansible.builtin.debug:
         msg:

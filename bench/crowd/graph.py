@@ -9,6 +9,7 @@ import hashlib
 import random
 import sqlite3
 import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
@@ -30,6 +31,7 @@ _TEXT = ("lorem ipsum dolor sit amet " * 6)[:140]
 _WRITE_EMPTY = (
     "import pathlib, sys; from tinysns.storage import schema; schema.write_empty(pathlib.Path(sys.argv[1]), 'graph')"
 )
+_SEAL = "import pathlib, sys; from tinysns.storage import checksums; checksums.seal(pathlib.Path(sys.argv[1]))"
 # Follow k of a user takes its target from the k-th of as many equally likely ranges of ranks.
 _FOLLOWS = f"""
 INSERT OR IGNORE INTO follows(user, target, since, until)
@@ -95,6 +97,7 @@ def cached(checkout: Checkout, folder: Path, users: int, sizes: Sizes, shape: Sh
     else:
         with closing(sqlite3.connect(new, isolation_level=None)) as database:
             _fill(database, users, fans, shape, random.Random(sizes.seed))
+        subprocess.run((sys.executable, "-P", "-c", _SEAL, new), check=True)  # the module sqlite3 writes no checksums
         new.rename(path)
     return path
 

@@ -23,6 +23,8 @@ _value:
     - C(down) lists the voters that neither serve nor are aside. C(problems) has sentences.
     - C(dispute) is a sentence if masters have different data and no majority agrees, and else empty.
     - C(level) is the leader's. C(release_level) is the highest that all masters can apply, or 0 if one reports none.
+    - C(converting) lists the masters that are adding page checksums, or are being restarted.
+      C(unconverted) has a sentence for each master that lacks them.
 """
 
 
@@ -37,6 +39,8 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
     down = [name for name in voters if name not in serving]
     listed = {one["name"] for one in masters.get(leader, {}).get("listed", [])} | masters.keys()
     of_data = [one.get("data_cause") or {} for one in masters.values()]
+    lacking = {name: one for name, one in sorted(masters.items()) if not one.get("has_checksums")}
+    supervised = {one["name"] for one in status.get("slaves", []) if one.get("state") and not _cannot_start(one)}
     return {
         "answered": answered,
         "healthy": not down and status.get("voters_healthy", False),
@@ -50,6 +54,11 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
         "down": down,
         "level": masters.get(leader, {}).get("level", 0),
         "release_level": min((masters.get(name, {}).get("release_level", 0) for name in listed), default=0),
+        "converting": [name for name, one in lacking.items() if not one.get("checksum_cause") and name in supervised],
+        "unconverted": [
+            (one.get("checksum_cause") or {}).get("sentence", f"{name} has no page checksums yet")
+            for name, one in lacking.items()
+        ],
         "problems": status.get("problems", []),
         "dispute": next((cause["sentence"] for cause in of_data if cause.get("code") == "data_disputed"), ""),
     }
@@ -58,6 +67,11 @@ def health(result: Mapping[str, Any], voters: Sequence[str]) -> dict[str, Any]:
 def _is_up(master: Mapping[str, Any]) -> bool:
     """A master that is aside, or has wrong data, is a part of the quorum, so it must restart in its turn."""
     return bool(master["serving"] or master.get("aside") or (master.get("cause") or {}).get("code") == "data_differs")
+
+
+def _cannot_start(slave: Mapping[str, Any]) -> bool:
+    code = (slave.get("master_cause") or {}).get("code", "starting")
+    return not slave.get("master_incarnation") and code not in ("starting", "repairing")
 
 
 class FilterModule:

@@ -21,13 +21,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 _WHOLE = "/.*"  # ends the pattern of a folder that goes with all its content: a temporary one, or code
-_SQLITE = r"(-wal|-shm|-journal|-copying|-differs|-differs\.new)?"
+_SQLITE = r"(-wal|-shm|-journal|-copying|(-differs|-sources)(\.new)?)?"
 _MEMBER = (
     r"log/(\d{16}\.(raftlog|raftlog\.reserved|rewrite)|LOCK|unreadable|diverged)",
     rf"state/\d+b*/sns\.db{_SQLITE}",
-    r"state/(incoming|outgoing-\w{8})" + _WHOLE,
+    r"state/(incoming|converting|outgoing-\w{8})" + _WHOLE,
+    rf"state/corrupt/(sns\.db{_SQLITE}|repairs\.json(\.new)?)",
     r"state/current(\.new)?",
-    r"(log|state|state/\d+b*)/",
+    r"(log|state|state/\d+b*|state/corrupt)/",
     r"(rolled_back|unreadable_state)(\.new)?",
 )
 _REPLACED = "replaced-([0-9a-f-]{36}|unknown)/"

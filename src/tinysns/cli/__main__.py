@@ -178,6 +178,7 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
 @main.command()
 @click.option("--at-least", default=0, metavar="INDEX", help="Wait until this host has applied this log index.")
 @click.option("--verify", is_flag=True, help="Verify FILE's checksum and integrity instead.")
+@click.option("--full", is_flag=True, help="With --verify, also check each index and value, which is much slower.")
 @click.option(
     "--salvage",
     type=click.Path(path_type=Path),
@@ -185,7 +186,7 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
     help="Build FILE from the readable rows of this corrupt or edited backup instead.",
 )
 @click.argument("file", type=click.Path(path_type=Path))
-def backup(at_least: int, verify: bool, salvage: Path | None, file: Path) -> None:
+def backup(at_least: int, verify: bool, full: bool, salvage: Path | None, file: Path) -> None:
     """Back up this host's database to FILE, and print a summary.
 
     Run it as root on a cluster host; the service keeps running. playbooks/backup.yml runs it on a standby and fetches
@@ -193,10 +194,12 @@ def backup(at_least: int, verify: bool, salvage: Path | None, file: Path) -> Non
     """
     if sum(map(bool, (at_least, verify, salvage))) > 1:
         raise click.UsageError("use only one of --at-least, --verify and --salvage")
+    if full and not verify:
+        raise click.UsageError("use --full only with --verify")
     if verify or salvage:
         from tinysns.cli import stored_backup
 
-        summary = stored_backup.salvage(salvage, file) if salvage else stored_backup.verify(file)
+        summary = stored_backup.salvage(salvage, file) if salvage else stored_backup.verify(file, full=full)
     else:
         from tinysns.cli import host_backup
 

@@ -3,10 +3,10 @@
 import contextlib
 import os
 import pwd
-import sqlite3
 from dataclasses import asdict
 from pathlib import Path
 
+import apsw
 import click
 
 from tinysns.cli.client_config import host_settings
@@ -27,7 +27,7 @@ def back_up(config: Path, file: Path, at_least_index: int) -> dict[str, object]:
         found = backups.make(master.data / "state", file, at_least_index, _CATCH_UP_SECONDS, reserve_bytes(master))
         if os.geteuid() == 0:  # the owner of the folder fetches the file
             os.chown(file, file.parent.stat().st_uid, -1)
-    except (StateError, OSError, sqlite3.Error) as e:
+    except (StateError, OSError, apsw.Error) as e:
         raise click.ClickException(str(e)) from None
     return asdict(found)
 
@@ -60,5 +60,5 @@ def restore(config: Path, phase: str, cluster_id: str, begin_index: int, file: P
         # Counting reads a whole index, which must not prolong the phases in which the service is down.
         counted = {"posts": restoring.count_posts(master)} if phase == "look" else {}
         return asdict(restoring.host_data(master)) | {"data": str(master.data)} | counted
-    except (CannotStart, StateError, OSError, sqlite3.Error) as e:
+    except (CannotStart, StateError, OSError, apsw.Error) as e:
         raise click.ClickException(str(e)) from None

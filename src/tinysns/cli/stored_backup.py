@@ -1,21 +1,21 @@
 """Verify and salvage a backup file. Unlike host_backup.py, this needs neither a host nor the native member."""
 
 import os
-import sqlite3
 from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 
+import apsw
 import click
 
 from tinysns.storage import backups, wrong_data
 from tinysns.storage.schema import StateError
 
 
-def verify(file: Path) -> dict[str, object]:
+def verify(file: Path, *, full: bool) -> dict[str, object]:
     """Return the summary of an intact backup. Raise click.ClickException."""
     try:
-        return asdict(backups.check(file))
+        return asdict(backups.check(file, full=full))
     except StateError as e:
         raise click.ClickException(str(e)) from None
 
@@ -28,7 +28,7 @@ def salvage(source: Path, file: Path) -> dict[str, object]:
             click.echo(f"sns: {alarm.problem.sentence}; use it only if you know that it is right", err=True)
     except (StateError, OSError) as e:
         raise click.ClickException(str(e)) from None
-    except sqlite3.Error as e:  # errors of reading only make the result incomplete
+    except apsw.Error as e:  # errors of reading only make the result incomplete
         raise click.ClickException(f"cannot write {file} ({e}); make room, or use a folder on another disk") from None
     if os.geteuid() == 0:  # as for a backup, the owner of the folder fetches the file
         with suppress(OSError):  # the file is complete, and some file systems refuse this even to root

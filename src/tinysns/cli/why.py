@@ -205,6 +205,7 @@ def lines(known: Known) -> Iterator[tuple[str, str]]:
     yield "master", _master(known)
     yield "log", _positions(known)
     yield "disk", known.disk
+    yield from (("note", f"{note.sentence}; {next_step(note, known.place)}") for note in known.master.notes)
     recent = [entry for entry in known.log if entry.is_bad and known.at - entry.at < _RECENT_SECONDS]
     bad = [entry for entry in recent if not _repeats_a_cause(known, entry)]
     begin = recent_log.complete_since(known.log)

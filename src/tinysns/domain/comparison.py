@@ -5,6 +5,10 @@ differ from those of a majority of the voters, read from the same key on and rig
 is a function of the log, so no crash, delay or lost message can cause that: those only leave a master out. Nor can they
 make a master right again, which takes a whole pass in which it differs from nobody but a minority.
 
+A member that was copied from another one has that one's faults, so the two are one *witness*. A majority counts only if
+it has more voting witnesses than there are other voters. The copy becomes a witness of its own after a whole pass in
+which such a majority, or else every voter, has agreed with it.
+
 A *part* is a table or an index (storage/parts.py). A *slice* is the next rows of each part after a cursor, and a *pass*
 is the slices that cover all parts. For each slice, the leader
 
@@ -54,7 +58,7 @@ class Verdict:
     sides: tuple[tuple[int, ...], ...] = ()
     """the groups of members that agree on the disputed part"""
     is_undecided: bool = False
-    """whether members differ in a part and no majority agrees, even if that is no dispute"""
+    """whether no majority agrees on a part that is in doubt, even if that is no dispute"""
 
 
 def judge(
@@ -62,11 +66,13 @@ def judge(
     digests: Mapping[int, Mapping[str, Digest]],
     voters: Collection[int],
     known_wrong: Collection[int],
+    sources: Mapping[int, Collection[int]],
 ) -> Verdict:
     """Compare the digests of one slice and log index, by member and part. A member may leave a part out.
 
     A single voter is no majority by itself: nothing shows that it is right and its only replica is wrong. Members in
-    `known_wrong` cause no dispute, or the absence of one voter would cast doubt on all others.
+    `known_wrong` cause no dispute, or the absence of one voter would cast doubt on all others. `sources` has the
+    members from which each one was copied.
     """
     cursor, wrong, disputes = dict[str, str](), dict[int, str](), list[tuple[str, tuple[tuple[int, ...], ...]]]()
     is_undecided = False
@@ -76,21 +82,23 @@ def judge(
             continue
         readable = {node: digest for node, digest in found.items() if digest.sha256} or found
         sides = _sides(readable)
-        best = max(sides, key=lambda side: (_count(side, voters), len(side)))
+        best = max(sides, key=lambda side: (_outvotes(side, voters, sources), _count(side, voters), len(side)))
         if found[best[0]].last_key:
             cursor[part] = found[best[0]].last_key
-        if is_majority(best, voters):
+        if _outvotes(best, voters, sources):
             wrong = {node: part for node in found if node not in best} | wrong
         elif len(best) < len(found):
             wrong, is_undecided = {node: part for node in found if node not in readable} | wrong, True
             if sum(_count(side, known_wrong) < len(side) for side in sides) > 1:
                 disputes.append((part, sides))
+        elif is_majority(best, voters) and _count(voters, digests) < len(voters):
+            is_undecided = True  # only copies agree, and an absent voter may differ from them
     disputed, sides = disputes[0] if disputes else ("", ())
     return Verdict(cursor, wrong, disputed, sides, is_undecided)
 
 
 def is_majority(members: Collection[int], voters: Collection[int]) -> bool:
-    """Return whether these members are enough to outvote another one."""
+    """Return whether these members are enough to outvote another one, unless some are copies of others."""
     return len(members) > 1 and 2 * _count(members, voters) > len(voters)
 
 
@@ -104,6 +112,16 @@ def next_slice_rows(rows: int, cpu_seconds: float, utilization: float) -> int:
     wanted_seconds = _SLICE_CPU_SECONDS if utilization < _LOADED_UTILIZATION else _LOADED_SLICE_CPU_SECONDS
     factor = wanted_seconds / max(cpu_seconds, wanted_seconds / 2)
     return min(max(round(rows * factor), MIN_SLICE_ROWS), MAX_SLICE_ROWS)
+
+
+def _outvotes(side: Collection[int], voters: Collection[int], sources: Mapping[int, Collection[int]]) -> bool:
+    witnesses = list[set[int]]()  # each has its members and their sources
+    for node in side:
+        origins = {node, *sources.get(node, ())}
+        related = [witness for witness in witnesses if witness & origins]
+        witnesses = [witness for witness in witnesses if witness not in related] + [origins.union(*related)]
+    voting = sum(any(node in side and node in voters for node in witness) for witness in witnesses)
+    return len(witnesses) > 1 and voting > len(voters) - _count(side, voters)
 
 
 def _sides(found: Mapping[int, Digest]) -> tuple[tuple[int, ...], ...]:

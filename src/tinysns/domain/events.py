@@ -97,6 +97,28 @@ class DataDiffers(Event, frozen=True, tag="data_differs"):
         return with_remedy(self.problem)
 
 
+class DataCorrupt(Event, frozen=True, tag="data_corrupt"):
+    """A master has confirmed that its database is corrupt, and begins to repair it."""
+
+    host: str
+    found: str
+
+    @property
+    def sentence(self) -> str:
+        return f"{self.found}, so {self.host} fetches a snapshot of another master, and keeps voting"
+
+
+class DataRepaired(Event, frozen=True, tag="data_repaired"):
+    """A master has replaced its corrupt database with a snapshot of `source`."""
+
+    host: str
+    source: str
+
+    @property
+    def sentence(self) -> str:
+        return f"{self.host} has repaired its database from that of {self.source}; check its disk and its memory"
+
+
 class Ended(Event, frozen=True, tag="ended"):
     """A process has ended. Status and signal are unknown if the slave that reports it was not its parent."""
 
@@ -132,7 +154,7 @@ class Ended(Event, frozen=True, tag="ended"):
         return "unknown (adopted)" if self.status is None else f"exit status {self.status}"
 
 
-_decoder = json.Decoder(Elected | FirstCommit | DiskStalled | DataDiffers | Ended)
+_decoder = json.Decoder(Elected | FirstCommit | DiskStalled | DataDiffers | DataCorrupt | DataRepaired | Ended)
 
 
 def read(line: str) -> tuple[str, Event | None]:

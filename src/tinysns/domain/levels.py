@@ -22,7 +22,10 @@ ALL_NUMBERED = 5
 Masters accept these at any level, because no rule differs and every release that can run beside this one applies them.
 """
 WHOLE_DAY = 6
-"""Release 0.10.0: sessions and keys last a day, deletions are kept, and there are sign-ups and operators' tokens."""
+"""Release 0.10.0: sessions and keys last a day, deletions are kept, and there are sign-ups and operators' tokens.
+
+Each master also adds checksums to the pages of its database (replication/converter.py).
+"""
 NEWEST = WHOLE_DAY
 
 

@@ -4,7 +4,7 @@ import asyncio
 import math
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import raftnode
@@ -19,6 +19,7 @@ from tinysns.master import snapshot_sender
 from tinysns.master.levels import Levels
 from tinysns.master.log_summary import summarize
 from tinysns.master.member_changes import Members
+from tinysns.master.repair import RecentRepairs
 from tinysns.master.reporting import RouterLinks
 from tinysns.master.snapshot_sender import SnapshotSender, TooManyTransfers
 from tinysns.replication.interface import NotServing, Overloaded
@@ -31,6 +32,7 @@ from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service.call_limits import failed
 from tinysns.service.counters import Counters
 from tinysns.service.requests import Requests
+from tinysns.storage.damage import Unreadable
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.parts import PARTS
 from tinysns.storage.state import StateMachine
@@ -63,14 +65,16 @@ class MasterService(master_pb2_grpc.MasterServicer):
         counters: Counters,
         router_links: RouterLinks,
         node: raftnode.Node,
+        repairs: RecentRepairs,
+        on_bad_disk: Callable[[Exception], None],
     ) -> None:
-        self._node = node
+        self._node, self._repairs, self._on_bad_disk = node, repairs, on_bad_disk
         self._settings, self._cluster_id, self._incarnation = settings, cluster_id, incarnation
         self._started_unix_ns = time.time_ns()  # for display
         self._replica, self._members, self._levels, self._state = replica, members, levels, state
         self._counters, self._router_links = counters, router_links
         self._digest = SingleFlight(lambda: asyncio.to_thread(lookups.digest))  # each digest reads the whole state
-        self._copies = SnapshotSender(state.copy_to, settings.data / "state")
+        self._copies = SnapshotSender(self._copy_to, settings.data / "state")
         self._addresses = {m.node: m.address for m in settings.members}
 
     async def FetchState(self, request: pb.FetchStateRequest, context: AnyContext) -> None:
@@ -91,6 +95,8 @@ class MasterService(master_pb2_grpc.MasterServicer):
 
         async def write(chunk: pb.StateChunk) -> None:
             self._require_right_data()  # a transfer can take minutes
+            if chunk.copy_id:
+                chunk.sources.extend(self._replica.data.sources)
             await context.write(chunk)
 
         try:
@@ -110,6 +116,13 @@ class MasterService(master_pb2_grpc.MasterServicer):
         self._require_cluster(request.cluster_id)
         await self._replica.data.take_report(request)
         return pb.SliceReportReply()
+
+    def _copy_to(self, target: Path) -> int:
+        try:
+            return self._state.copy_to(target)
+        except Unreadable as e:
+            self._on_bad_disk(e)
+            raise
 
     def _require_cluster(self, cluster_id: str) -> None:
         if cluster_id != self._cluster_id:
@@ -148,6 +161,10 @@ class MasterService(master_pb2_grpc.MasterServicer):
             link_cause=encode_problem(replica.link_cause),
             load_cause=encode_problem(counters.saturation.cause),
             data_cause=encode_problem(replica.data.cause),
+            has_checksums=self._state.has_checksums,
+            checksum_cause=encode_problem(replica.converter.cause),
+            recent_repairs=self._repairs.count,
+            repair_cause=encode_problem(self._repairs.cause),
             compared_seconds_ago=replica.data.compared_seconds_ago,
             role=pb.Role.Name(view.role),
             leader=view.leader,
@@ -238,9 +255,15 @@ def _resident_bytes() -> int:
     return pages * os.sysconf("SC_PAGE_SIZE")
 
 
+def figures_of_repair(recent_repairs: int, *, is_serving: bool = False) -> Iterator[Figure]:
+    """Yield the metrics that a master also has while it repairs its database."""
+    yield Figure("tinysns_master_serving", is_serving, "1 if it serves clients")
+    yield Figure("tinysns_master_recent_repairs", recent_repairs, "Repairs of its database, until a day without one")
+
+
 def _figures(status: pb.MasterStatus, requests: Requests) -> Iterator[Figure]:
     """Yield the metrics of a master."""
-    yield Figure("tinysns_master_serving", status.serving, "1 if it serves clients")
+    yield from figures_of_repair(status.recent_repairs, is_serving=status.serving)
     yield Figure("tinysns_master_aside", status.aside, "1 if it has stepped aside: working, but too slow to serve")
     refuses = status.serving and bool(status.problem)
     yield Figure("tinysns_master_refusing_posts", refuses, "1 if it rejects posts because disks are nearly full")
@@ -294,6 +317,7 @@ def _figures_of_data(status: pb.MasterStatus) -> Iterator[Figure]:
         found = [status.data_cause.fields["table"]] if status.data_cause.code == code else []
         return {(status.name, table): table in found for table in (*(part.table for part in PARTS.values()), *found)}
 
+    yield Figure("tinysns_master_page_checksums", status.has_checksums, "1 if its database has page checksums")
     yield Figure(
         "tinysns_master_data_differs",
         by_table(Code.DATA_DIFFERS),

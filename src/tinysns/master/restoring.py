@@ -12,10 +12,11 @@ is moved, never deleted. Data with users is moved only if the operator names its
 """
 
 import json
-import sqlite3
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
+
+import apsw
 
 from tinysns.master import founding
 from tinysns.master.lock import hold_lock
@@ -56,8 +57,8 @@ def count_posts(settings: MasterSettings) -> int:
         if path is None:
             return 0
         with checked_log(path), closing(connect(path, read_only=True)) as database:
-            return int(database.execute("SELECT count(*) FROM posts").fetchone()[0])
-    except (StateError, sqlite3.Error, OSError, UnicodeDecodeError):  # SQLite's message can quote a corrupt schema
+            return int(database.execute("SELECT count(*) FROM posts").get)
+    except (StateError, apsw.Error, OSError, UnicodeDecodeError):  # SQLite's message can quote a corrupt schema
         return -1
 
 
@@ -113,7 +114,6 @@ def _extent(folder: Path) -> tuple[int, int]:
         if path is None:
             return 0, 0
         with checked_log(path), closing(connect(path, read_only=True)) as database:
-            (users,) = database.execute("SELECT count(*) FROM users").fetchone()
-            return int(users), read_applied_index(database)
-    except (StateError, sqlite3.Error, OSError):
+            return int(database.execute("SELECT count(*) FROM users").get), read_applied_index(database)
+    except (StateError, apsw.Error, OSError, UnicodeDecodeError):
         return -1, 0

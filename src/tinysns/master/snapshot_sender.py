@@ -65,7 +65,7 @@ class SnapshotSender:
     async def send(self, request: pb.FetchStateRequest, write: Callable[[pb.StateChunk], Awaitable[None]]) -> None:
         """Send a snapshot that includes the requested log index, or the rest of the one that the request names.
 
-        Raise TooManyTransfers, StateError, sqlite3.Error, OSError, or TimeoutError if the receiver accepts no data.
+        Raise TooManyTransfers, StateError, apsw.Error, OSError, or TimeoutError if the receiver accepts no data.
         """
         self._drop_if_older(request.at_least_index)
         async with self._shared() as made:

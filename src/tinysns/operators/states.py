@@ -90,11 +90,20 @@ class MasterState:
     load_cause: Problem | None = None
     data_cause: Problem | None = None
     compared_seconds_ago: float | None = None
+    has_checksums: bool = False
+    checksum_cause: Problem | None = None
+    recent_repairs: int = 0
+    repair_cause: Problem | None = None
 
     @property
     def has_wrong_data(self) -> bool:
         """Whether it rejects clients only because its data differs from the majority's."""
         return self.cause is not None and self.cause.code == Code.DATA_DIFFERS
+
+    @property
+    def notes(self) -> tuple[Problem, ...]:
+        """What needs an operator, although the master is healthy."""
+        return tuple(filter(None, (self.repair_cause, self.checksum_cause)))
 
     @property
     def works(self) -> bool:

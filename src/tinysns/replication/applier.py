@@ -121,13 +121,13 @@ class Applier:
         finally:
             self._checkpointing = False
 
-    async def run(self, function: Callable[[], None]) -> None:
+    async def run(self, function: Callable[[], T]) -> T:
         """Run `function` in the applier's thread, once that is idle."""
         while not self._idle.is_set():
             await self._idle.wait()
         self._idle.clear()
         try:
-            await self._loop.run_in_executor(self._thread, function)
+            return await self._loop.run_in_executor(self._thread, function)
         finally:
             self._idle.set()
             self._call_stops()
@@ -242,7 +242,7 @@ class Compactor:
             await self._next_run_ended.wait()
             self._made_way_at_bytes = self._state.kept_log_bytes
 
-    async def run_once(self) -> None:
+    async def run_once(self, *, keeps_log: bool = False) -> None:
         """Write a checkpoint, and compact the log if it is long enough. Tidy the state if it is idle or needs room.
 
         Do not call this while the state is being replaced.
@@ -254,9 +254,10 @@ class Compactor:
             self._durable = await self._applier.beside(state.checkpoint)
         self._made_way_at_bytes = min(self._made_way_at_bytes, state.kept_log_bytes)
         ended.set()
-        self._compact(is_tight)  # also if idle: the node ignores a request while it writes the previous compaction
+        if not keeps_log:  # also if idle: the node ignores a request while it writes the previous compaction
+            self._compact(is_tight)
         self._sweeps = state.has_dropped_rows and (is_idle or is_tight)
-        if self._sweeps or is_tight:
+        if self._sweeps or is_tight or (is_idle and state.has_write_ahead_log):  # that log can hold deleted texts
             await self._applier.beside(state.tidy)
         self.space = await asyncio.to_thread(measure, self._settings, state)
 

@@ -117,8 +117,9 @@ class Comparer:
             if comparison.is_majority(in_time, voters):
                 digests = {node: _digests_in(reply) for node, reply in in_time.items()}
                 known_wrong = [node for node, reply in in_time.items() if reply.differs]
+                sources = {node: reply.sources for node, reply in in_time.items()}
                 parts = [part for part in PARTS if part in cursor]
-                best = _Round(index, in_time, comparison.judge(parts, digests, voters, known_wrong))
+                best = _Round(index, in_time, comparison.judge(parts, digests, voters, known_wrong, sources))
             reached = max(reply.applied_index for reply in replies.values())
             if reached > index:  # a request has arrived too late
                 self._lead_entries = self._lead_entries + reached - last_index

@@ -5,18 +5,19 @@ voters have such a mark, each for other rows, no majority is right, and they all
 serves. In a dispute, all members mark their databases, and serve.
 
 No member with a mark supplies a snapshot, because that copy would count as a second opinion. A mark goes after a whole
-pass in which the member differs from nobody but a minority, or with the database.
+pass in which the member differs from nobody but a minority, or with the database. Such a pass also ends the time
+in which a database counts as the copy of another one.
 """
 
 import asyncio
 import contextlib
 import logging
-import sqlite3
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+import apsw
 import raftnode
 
 from tinysns.domain.comparison import Cursor
@@ -28,6 +29,7 @@ from tinysns.replication.survey import Survey
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import result_of
 from tinysns.storage import parts, wrong_data
+from tinysns.storage.damage import QUERY_ERRORS, Unreadable
 from tinysns.storage.state import StateMachine
 from tinysns.storage.views import ReadView, Views
 from tinysns.wire.v1 import master_pb2 as pb
@@ -73,6 +75,8 @@ class OwnData:
         self._storing = asyncio.Lock()
         self._are_most_wrong = self._is_rejecting = False
         self.utilization: Callable[[], float] = lambda: 0.0
+        self.sources = frozenset[int]()
+        """the members from which the database was copied, until a pass has confirmed it"""
         self.cursor: Cursor = {}
         """where the current pass continues; empty between two passes"""
 
@@ -91,8 +95,9 @@ class OwnData:
         return None if self._compared_at is None else self._loop.time() - self._compared_at
 
     def load_mark(self) -> None:
-        """Call this at the start, and after a snapshot has replaced the database."""
+        """Call this at the start, and after another file has replaced the database."""
         self._pass = _Pass()
+        self.sources = wrong_data.read_sources(self._state.database())
         self._stored_alarm = wrong_data.read_mark(self._state.database())
         self._set_alarm(self._stored_alarm)
 
@@ -132,6 +137,7 @@ class OwnData:
         if has_completed:
             self._compared_at = self._loop.time()
         if has_completed and seen.is_confirmed:
+            await self._forget_sources()
             await self._change_alarm(None)
         elif wrong_part and not self.is_wrong:
             await self._change_alarm(_alarm(wrong_part, host=self._settings.name))
@@ -149,10 +155,11 @@ class OwnData:
         database, transaction = self._state.database(), contextlib.ExitStack()
         try:
             view = transaction.enter_context(self._views.view())
-        except sqlite3.Error as e:
+        except (*QUERY_ERRORS, Unreadable) as e:
             log.info("cannot read %s for a comparison: %s", database, e)
             return None
         self._last_read = request.index, database
+        reply.sources.extend(self.sources)
         return self._loop.run_in_executor(None, _read, transaction, view, request, reply)
 
     async def _count_wrong_voters(self) -> None:
@@ -171,6 +178,12 @@ class OwnData:
         members = {node for nodes in self._node.members() for node in nodes}
         if self._alarm and members and sum(not members.isdisjoint(side) for side in self._alarm.sides) < 2:
             await self._change_alarm(None)
+
+    async def _forget_sources(self) -> None:
+        if self.sources:
+            self.sources = frozenset()
+            with contextlib.suppress(OSError):  # after a restart, the next pass confirms the copy again
+                await asyncio.to_thread(wrong_data.write_sources, self._state.database(), ())
 
     async def _change_alarm(self, alarm: DataDiffers | None) -> None:
         if alarm != self._alarm:
@@ -220,7 +233,7 @@ def _read(transaction: contextlib.ExitStack, view: ReadView, request: pb.SliceRe
             reply.is_read = True
     except parts.TooSlow:
         reply.is_too_slow = True
-    except sqlite3.Error as e:
+    except apsw.Error as e:
         log.info("cannot read the database for a comparison: %s", e)
     reply.cpu_seconds = time.thread_time() - began
 

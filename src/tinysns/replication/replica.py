@@ -27,15 +27,18 @@ from tinysns.domain.writes import Answer, Command, Effect, Post, check_level, re
 from tinysns.replication import snapshot_fetcher
 from tinysns.replication.applier import Applier, Compactor
 from tinysns.replication.comparer import Comparer
+from tinysns.replication.converter import Converter
 from tinysns.replication.interface import Listener, NotServing, Overloaded, RolledBack
 from tinysns.replication.own_data import OwnData
 from tinysns.replication.pending import Name, Pending, Reads
 from tinysns.replication.problems import Problems
 from tinysns.replication.retention_limit import RetentionLimit
+from tinysns.replication.scanner import Scanner
 from tinysns.replication.survey import Survey
 from tinysns.replication.ticker import propose_ticks
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import Tasks
+from tinysns.storage.damage import Unreadable
 from tinysns.storage.entries import LevelRise, encode_command, encode_item
 from tinysns.storage.state import StateMachine
 from tinysns.storage.ticks import Tick
@@ -90,6 +93,8 @@ class Replica:
         self.survey = Survey(settings, node, self.retention, self._problems, self._note_space)
         self.data = OwnData(settings, node, state, self._applier, self._problems, self.survey, self._reconsider)
         self._comparer = Comparer(settings, cluster_id, node, self.survey.peers, self.data, lambda: self.connected)
+        self._scanner = Scanner(state, self._applier)
+        self.converter = Converter(settings, cluster_id, node, state, self._applier, self.data.load_mark)
         self._reads = Reads(node.read_index)
         self._pending = Pending(self._reads.barrier, self._propose_again)
         self._new: list[Name] = []  # submitted in this event loop turn
@@ -280,7 +285,7 @@ class Replica:
         return self.view
 
     async def run(self) -> None:
-        """Run for ever: write checkpoints and compact the log, or fetch a snapshot if this member is too far behind."""
+        """Run for ever: look after the database and the log, or fetch a snapshot if this member is too far behind."""
         tasks = Tasks(self._crash)
         tasks.start("survey", self.survey.run())
         tasks.start("own-data", self.data.run())
@@ -295,9 +300,14 @@ class Replica:
                 if self._wanted_index:
                     await self._restore(self._wanted_index)
                 else:
-                    await self._compactor.run_once()
+                    await self._compactor.run_once(keeps_log=self.converter.needs_log)
                     self._note_measurement()
+                    await self._scanner.step()
+                    await self.converter.step()
+        except Unreadable as e:  # at once, because no client may use this database any more
+            self._crash(e)
         finally:
+            await self.converter.cancel()
             await tasks.stop()
             await self.survey.peers.close()
 
@@ -444,8 +454,9 @@ class Replica:
         log.info("the logs of the other masters begin after index %d: fetching a snapshot", index)
         sources = snapshot_fetcher.sources(self._settings, self.view.leader, self.lost_peers)
         stage, on_rejected = self._state.stage, self._problems.snapshots_rejected
-        staged = await snapshot_fetcher.fetch(self._settings, sources, self._cluster_id, index, stage, on_rejected)
-        await self._applier.run(functools.partial(self._state.install, staged))
+        await self.converter.cancel()
+        fetched = await snapshot_fetcher.fetch(self._settings, sources, self._cluster_id, index, stage, on_rejected)
+        await self._applier.run(functools.partial(self._state.install, fetched.staged))
         self.snapshots_installed += 1
         self._wanted_index = 0
         self._visible = self._state.applied_index

@@ -32,6 +32,12 @@ RESUME_SECONDS = 3.0  # after a transfer has broken, only its source is asked fo
 BACK_OFF_SECONDS = (1.0, 2.0, 5.0, 10.0, 30.0)
 
 
+@dataclass(frozen=True, slots=True)
+class Fetched:
+    staged: Staged
+    source: Member
+
+
 def sources(settings: MasterSettings, leader: int, lost: Collection[int]) -> list[Member]:
     """Return the other masters in the order in which to ask them.
 
@@ -50,22 +56,23 @@ async def fetch(
     at_least_index: int,
     new_staging: Callable[[], Staging],
     on_rejected: Callable[[str], None] = lambda _: None,
-) -> Staged:
+) -> Fetched:
     """Return a staged snapshot at `at_least_index` or later. Ask `masters` in turn until one has sent it.
 
     After each round without a snapshot, `on_rejected` gets a sentence about the sources whose data cannot be used.
     It gets "" if there are none, and when another source begins to send.
     """
     transfer = _Transfer(opener(settings.tls, MASTER), cluster_id, at_least_index, new_staging, lambda: on_rejected(""))
-    names = {member.inner or member.address: member.name for member in masters}
+    members = {member.inner or member.address: member for member in masters}
     while True:
-        for address in sorted(names, key=lambda address: not transfer.resumes_at(address)):
-            if staged := await transfer.attempt(address):
-                return staged
+        for address in sorted(members, key=lambda address: not transfer.resumes_at(address)):
+            if staged := await transfer.attempt(address, members[address].node):
+                return Fetched(staged, members[address])
             if transfer.has_just_broken():
                 break
         else:
-            on_rejected(", ".join(f"the data of {names[a]} {one.why}" for a, one in transfer.rejections.items()))
+            rejections = transfer.rejections.items()
+            on_rejected(", ".join(f"the data of {members[address].name} {one.why}" for address, one in rejections))
         await asyncio.sleep(RETRY_SECONDS)
 
 
@@ -112,7 +119,7 @@ class _Transfer:
         broke_at = self._download.broke_at if self._download else None
         return broke_at is not None and time.monotonic() < broke_at + RESUME_SECONDS
 
-    async def attempt(self, address: str) -> Staged | None:
+    async def attempt(self, address: str, node: int) -> Staged | None:
         """Ask one master. Return None after a failure, which is logged."""
         began = time.monotonic()
         if address in self.rejections and began < self.rejections[address].retry_at:
@@ -121,7 +128,7 @@ class _Transfer:
             self._asked.add(address)
             log.info("asking %s for a snapshot", address)
         try:
-            return await self._finish(await self._receive(address))
+            return await self._finish(await self._receive(address), node)
         except (grpc.aio.AioRpcError, TimeoutError) as e:
             why = e.details() if isinstance(e, grpc.aio.AioRpcError) else f"no data for {CHUNK_DEADLINE_SECONDS:g} s"
             if self._download is not None and self._download.broke_at is None:
@@ -172,12 +179,12 @@ class _Transfer:
             self._download = _Download(address, first, await asyncio.to_thread(self._new_staging))
         return self._download
 
-    async def _finish(self, download: _Download) -> Staged:
+    async def _finish(self, download: _Download, node: int) -> Staged:
         received, size, index = download.received_bytes, download.first.size_bytes, download.first.applied_index
         if received != size or index < self._at_least_index:
             raise StateError(f"{received} of {size} bytes at index {index}, expected index {self._at_least_index}")
         log.info("snapshot at index %d (%d bytes) received from %s", index, size, download.address)
-        return await asyncio.to_thread(download.staging.finish, index)
+        return await asyncio.to_thread(download.staging.finish, index, {node, *download.first.sources})
 
     async def _discard(self) -> None:
         download, self._download = self._download, None

@@ -4,7 +4,8 @@
 
 SQLite ignores what follows its last page. Backups of releases up to 0.7.0 have no checksum.
 
-The control machine runs this module through scripts/check_backup, so it and its imports must work with Python 3.9.
+The control machine runs this module through scripts/check_backup, so it and its imports must work with Python 3.9,
+and without apsw.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from pathlib import Path
 from typing import Any, BinaryIO
 
 from tinysns.domain import levels
-from tinysns.storage.schema import APPLICATION_ID, StateError, connect_unchanging
+from tinysns.storage.portable import APPLICATION_ID, StateError
 
 _MARK = b"tinysns-sha256:"
 _TRAILER_BYTES = len(_MARK) + hashlib.sha256().digest_size
@@ -73,7 +74,7 @@ def verify(path: Path) -> bool:
 def read_index(path: Path) -> int:
     """Return the log index of a verified backup. Raise StateError."""
     try:
-        with closing(connect_unchanging(path)) as database:
+        with closing(_connect(path)) as database:
             ((applied_index,),) = database.execute("SELECT applied_index FROM meta WHERE applied_index >= 0")
             return int(applied_index)
     except (sqlite3.Error, ValueError) as e:
@@ -84,7 +85,7 @@ def read_summary(path: Path) -> Summary:
     """Describe a verified backup. A corrupt table raises nothing, because the hosts check the integrity later."""
 
     def read(query: str) -> Any:
-        with suppress(sqlite3.Error, ValueError), closing(connect_unchanging(path)) as database:
+        with suppress(sqlite3.Error, ValueError), closing(_connect(path)) as database:
             return database.execute(query).fetchone()[0]
         return None
 
@@ -111,6 +112,10 @@ def other_backup(path: Path) -> str:
 
 def salvage_advice(path: Path) -> str:
     return f"save what is readable with `sns backup --salvage {shlex.quote(str(path))} salvaged.db`"
+
+
+def _connect(path: Path) -> sqlite3.Connection:
+    return sqlite3.connect(f"{path.absolute().as_uri()}?immutable=1", uri=True)
 
 
 def _verify_bytes(path: Path, file: BinaryIO) -> bool:

@@ -5,14 +5,18 @@ the data can be intact. So each message names both causes, and the check of the 
 """
 
 import contextlib
-import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
 
+import apsw
+
 from tinysns.domain.advice import DISK_FIRST
+from tinysns.storage import checksums
 from tinysns.storage.schema import StateError
 
 REBUILD = "rebuild this member from the others"
+WRONG_CHECKSUM = "a page has a wrong checksum"
+QUERY_ERRORS = (apsw.Error, UnicodeDecodeError)  # a corrupt text, or a message that quotes one, is not UTF-8
 
 
 class Unreadable(StateError):
@@ -23,22 +27,34 @@ class Unreadable(StateError):
         super().__init__(problem, f"{DISK_FIRST} {remedy}")
 
 
-def damage_of(error: sqlite3.Error, path: Path, remedy: str = REBUILD) -> Unreadable | None:
-    """Return an error for people if this error of SQLite shows damage or a failed read."""
-    if str(error).startswith("Could not decode to UTF-8"):  # it comes from Python, has no code, and quotes the text
+def code_of(error: Exception) -> int:
+    """Return SQLite's extended result code, whose lowest byte is the primary one; 0 for an error of apsw or Python."""
+    return int(getattr(error, "extendedresult", 0))
+
+
+def damage_of(error: Exception, path: Path, remedy: str = REBUILD) -> Unreadable | None:
+    """Return an error for people if this error of a query shows damage or a failed read."""
+    if isinstance(error, UnicodeDecodeError):
         return Unreadable(path, "a text is not UTF-8", remedy)
-    code = getattr(error, "sqlite_errorcode", 0)
-    if code & 0xFF in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB):
+    if code_of(error) == apsw.SQLITE_IOERR_DATA:
+        return Unreadable(path, WRONG_CHECKSUM, remedy)
+    if isinstance(error, apsw.CorruptError | apsw.NotADBError):
         return Unreadable(path, str(error), remedy)
     return None
 
 
 @contextlib.contextmanager
 def translate_damage(path: Path, remedy: str = REBUILD) -> Iterator[None]:
-    """Raise Unreadable instead of SQLite's errors for damage or a failed read."""
+    """Raise Unreadable instead of the errors of a query for damage or a failed read."""
     try:
         yield
-    except sqlite3.DatabaseError as e:
+    except QUERY_ERRORS as e:
         if damage := damage_of(e, path, remedy):
             raise damage from e
         raise
+
+
+def require_verifying(database: apsw.Connection, path: Path, remedy: str = REBUILD) -> None:
+    """Raise Unreadable if a corrupt header has turned off the checksums. Call this for a file that has them."""
+    if not checksums.is_verifying(database):
+        raise Unreadable(path, "its header does not announce its checksums", remedy)

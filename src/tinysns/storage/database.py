@@ -3,16 +3,18 @@
 import contextlib
 import logging
 import shutil
-import sqlite3
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
 
+import apsw
 from msgspec import structs
 
 from tinysns.domain import levels
 from tinysns.domain.posts import StoredPost
+from tinysns.storage.checksums import PageFile
+from tinysns.storage.damage import require_verifying, translate_damage
 from tinysns.storage.disk import other_lockers, sync_folder
 from tinysns.storage.failed_writes import repair_failed_writes
 from tinysns.storage.ledger import Changes, Ledger
@@ -26,6 +28,7 @@ from tinysns.storage.schema import (
     check_belongs,
     complete_schema,
     connect,
+    has_checksums,
     lacks_post_keys,
     read_applied_index,
     read_meta,
@@ -80,11 +83,13 @@ class Database:
             with translate_locks(path):
                 check_belongs(self.writer, cluster_id)
                 self.writer.execute("PRAGMA wal_autocheckpoint = 0")  # such a checkpoint hides its errors
+                self.has_checksums = has_checksums(self.writer)
+                self._require_verifying()
                 complete_schema(self.writer)
                 _index_post_keys(self.writer, path, reserve_bytes)
                 self.writer.execute("PRAGMA journal_mode = WAL")
             self.writer.execute("PRAGMA synchronous = NORMAL")
-            self.writer.execute("PRAGMA secure_delete = OFF")  # some builds overwrite deleted data, which takes time
+            self.writer.execute("PRAGMA secure_delete = ON")  # overwrites deleted texts with zeros
             self.writer.execute("PRAGMA cache_size = -16384")  # KiB
             self._sweeper = Sweeper(read_meta(self.writer, "swept_position"))
             self._session_sweeper = SessionSweeper(
@@ -94,7 +99,8 @@ class Database:
             self.copied_index = read_applied_index(self.checkpointer)  # creates the write-ahead log
             sync_folder(path.parent)
             # From here on, the event loop can wait for this connection.
-            self.writer.execute(f"PRAGMA busy_timeout = {_LOCKED_WAIT_MS}")
+            self.writer.set_busy_timeout(_LOCKED_WAIT_MS)
+            self.pages = PageFile(path)
         except BaseException:  # after any error, close the file
             self.writer.close()
             raise
@@ -102,6 +108,11 @@ class Database:
     def close(self) -> None:
         self.checkpointer.close()
         self.writer.close()
+        self.pages.close()
+
+    def _require_verifying(self) -> None:
+        if self.has_checksums:
+            require_verifying(self.writer, self.path)
 
     def load_ledger(self) -> Ledger:
         """Load the few numbers that the ledger keeps in memory. It looks everything else up when it needs it."""
@@ -131,9 +142,10 @@ class Database:
         return read_session(self.writer, session)
 
     def begin(self) -> None:
-        """Begin a transaction, and take its lock at once. Raise StateLocked."""
-        with translate_locks(self.path):
+        """Begin a transaction, and take its lock at once. Raise StateLocked or Unreadable."""
+        with translate_locks(self.path), translate_damage(self.path):
             self.writer.execute("BEGIN IMMEDIATE")
+        self._require_verifying()
 
     def commit(self, ledger: Ledger, changes: Changes, applied_index: int) -> None:
         """Write the changes of the ledger, and commit the transaction."""
@@ -197,7 +209,7 @@ class Database:
         is copied already, the next commit resets it. A checkpoint that starts at that moment takes the new frames for
         copied ones. While some frames are not copied, no commit resets the log.
         """
-        _, frames, copied_frames = self.checkpointer.execute(f"PRAGMA wal_checkpoint({mode})").fetchone()
+        _, frames, copied_frames = self.checkpointer.execute(f"PRAGMA wal_checkpoint({mode})").get
         if copied_frames == frames >= 0:  # both are -1 if another checkpoint runs
             note_copy_finished(self.path)
         # Commits go on, so this can be a little more than was copied. The next commit causes a copy of the rest.
@@ -209,10 +221,10 @@ class Database:
     def reusable_bytes(self) -> int:
         """Return the size of the free pages. SQLite fills them before the file grows."""
         query = "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size"
-        return int(self.checkpointer.execute(query).fetchall()[0][0])
+        return int(self.checkpointer.execute(query).get)
 
 
-def _index_post_keys(database: sqlite3.Connection, path: Path, reserve_bytes: int) -> None:
+def _index_post_keys(database: apsw.Connection, path: Path, reserve_bytes: int) -> None:
     """Add the index to a state of an earlier release. A nearly full disk must not keep the master from starting."""
     if not lacks_post_keys(database):
         return
@@ -228,7 +240,7 @@ def _index_post_keys(database: sqlite3.Connection, path: Path, reserve_bytes: in
     _copy_or_close(database, path, "PASSIVE")  # in a serving master, this copy would delay writes
 
 
-def _copy_or_close(database: sqlite3.Connection, path: Path, mode: str) -> None:
+def _copy_or_close(database: apsw.Connection, path: Path, mode: str) -> None:
     """Copy the write-ahead log to the database. If that fails, close the connection, and keep the log.
 
     The last connection that closes would repeat the failed fsync and delete the log. A read-only one does neither.
@@ -237,7 +249,7 @@ def _copy_or_close(database: sqlite3.Connection, path: Path, mode: str) -> None:
         read_applied_index(last)  # a connection counts from its first read
         try:
             database.execute(f"PRAGMA wal_checkpoint({mode})").fetchone()
-        except sqlite3.Error:
+        except apsw.Error:
             database.close()
             raise
 
@@ -245,7 +257,7 @@ def _copy_or_close(database: sqlite3.Connection, path: Path, mode: str) -> None:
 def remove_write_ahead_log(path: Path, free_bytes: int) -> None:
     """Move the write-ahead log of a closed database into it, if `free_bytes` suffice.
 
-    Raise sqlite3.Error, OSError, StateLocked or Unreadable.
+    Raise apsw.Error, OSError, StateLocked or Unreadable.
     """
     repair_failed_writes(path)
     # The last connection moves the log when it closes, unless it is read-only.
@@ -261,23 +273,23 @@ def translate_locks(path: Path) -> Iterator[None]:
     """Raise StateLocked instead of SQLite's error for a locked file."""
     try:
         yield
-    except sqlite3.OperationalError as e:
-        if e.sqlite_errorcode & 0xFF != sqlite3.SQLITE_BUSY:  # the other bits are details
-            raise
+    except apsw.BusyError as e:
         raise StateLocked(path, other_lockers(path)) from e
 
 
-def _delete_posts(database: sqlite3.Connection, changes: Changes) -> None:
+def _delete_posts(database: apsw.Connection, changes: Changes) -> None:
     for at, (entry_index, author, position) in enumerate(changes.deleted):
-        if database.execute("DELETE FROM posts WHERE author = ? AND position = ?", (author, position)).rowcount:
-            row = database.execute(
+        database.execute("DELETE FROM posts WHERE author = ? AND position = ?", (author, position))
+        if database.changes():
+            database.execute(
                 "INSERT INTO deletions(entry, author, position) VALUES (?, ?, ?)", (entry_index, author, position)
             )
             if at < changes.pruning_deletions:
-                database.execute("DELETE FROM deletions WHERE number <= ? - ?", (row.lastrowid, MAX_KEPT_DELETIONS))
+                last_pruned = database.last_insert_rowid() - MAX_KEPT_DELETIONS
+                database.execute("DELETE FROM deletions WHERE number <= ?", (last_pruned,))
 
 
-def _insert_posts(database: sqlite3.Connection, posts: Sequence[StoredPost]) -> None:
+def _insert_posts(database: apsw.Connection, posts: Sequence[StoredPost]) -> None:
     """Insert posts, many with each statement, which costs a quarter less. json_each would damage texts with a NUL."""
     first = 0
     for count, statement in _INSERT_POSTS.items():
@@ -286,7 +298,7 @@ def _insert_posts(database: sqlite3.Connection, posts: Sequence[StoredPost]) -> 
             first += count
 
 
-def _write_tokens(database: sqlite3.Connection, tokens: Mapping[str, bytes]) -> None:
+def _write_tokens(database: apsw.Connection, tokens: Mapping[str, bytes]) -> None:
     """Store the hash of each name's token. An empty hash ends the registration."""
     registered = [(name, sha256) for name, sha256 in tokens.items() if sha256]
     released = [(name,) for name, sha256 in tokens.items() if not sha256]

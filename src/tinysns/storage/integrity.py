@@ -3,23 +3,37 @@
 It finds what would later crash a master:
 
     the schema    a table, column, index or trigger that the queries cannot use
-    the b-trees   `PRAGMA integrity_check`, which also compares each index with its table
+    the b-trees   `PRAGMA quick_check`, which also verifies the checksum of each used page
+
+The *full* check takes ten times as long. A file without page checksums needs it, and a flipped bit that leaves a valid
+value passes even then:
+
+    the indexes   `PRAGMA integrity_check` compares each one with its table
     the values    a wrong type, a position beyond the log, or text that is not UTF-8; SQLite checks none of these
 
-A flipped bit that leaves a valid value passes. Only the checksum of a backup finds that (backup_file.py).
 The data of earlier releases lacks some tables, columns and indexes, and that of later ones can have more.
 """
 
-import sqlite3
 from collections import deque
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
+from typing import cast
+
+import apsw
 
 from tinysns.domain import levels
 from tinysns.domain.positions import end_of, entry_of
-from tinysns.storage.damage import REBUILD, Unreadable, translate_damage
-from tinysns.storage.schema import FOREVER, Columns, columns_of, connect_empty, read_applied_index
+from tinysns.storage.damage import REBUILD, WRONG_CHECKSUM, Unreadable, require_verifying, translate_damage
+from tinysns.storage.schema import (
+    FOLLOWERS_WITHOUT_CHECKSUMS,
+    FOREVER,
+    Columns,
+    columns_of,
+    connect_empty,
+    has_checksums,
+    read_applied_index,
+)
 from tinysns.storage.sessions import are_answers
 
 # What the first schema already had. `complete_schema` adds the rest.
@@ -38,14 +52,17 @@ _LOG_INDEXES = (
     "used_index",
     "entry",
 )
-_CODES_OF_WRONG_CONTENT = (sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CONSTRAINT, sqlite3.SQLITE_MISMATCH)
+_OF_WRONG_CHECKSUM = f"error code={apsw.SQLITE_IOERR_DATA}"  # in a verdict of SQLite
 
 
-def check_integrity(database: sqlite3.Connection, path: Path, remedy: str = REBUILD) -> None:
-    """Read the whole database. Raise Unreadable, which names `path`, or sqlite3.Error if the file is locked."""
-    with translate_corruption(path, remedy), database:
-        database.execute("BEGIN")  # a master may be writing
-        if flaw := _flaw_of_schema(database) or _flaw_of_trees(database) or _flaw_of_values(database):
+def check_integrity(database: apsw.Connection, path: Path, remedy: str = REBUILD, *, full: bool = False) -> None:
+    """Read the whole database. Raise Unreadable, which names `path`, or apsw.Error if the file is locked."""
+    with translate_corruption(path, remedy), database:  # one transaction, because a master may be writing
+        if has_checksums(database):
+            require_verifying(database, path, remedy)
+        else:
+            full = True
+        if flaw := _flaw_of_schema(database) or _flaw_of_trees(database, full) or (full and _flaw_of_values(database)):
             raise Unreadable(path, flaw, remedy)
 
 
@@ -55,17 +72,13 @@ def translate_corruption(path: Path, remedy: str) -> Iterator[None]:
     try:
         with translate_damage(path, remedy):
             yield
-    except UnicodeDecodeError as e:  # the message of SQLite quotes the schema
-        raise Unreadable(path, "its schema is not UTF-8", remedy) from e
-    except sqlite3.DatabaseError as e:
-        if getattr(e, "sqlite_errorcode", 0) & 0xFF not in _CODES_OF_WRONG_CONTENT:
-            raise
+    except (apsw.SQLError, apsw.ConstraintError, apsw.MismatchError) as e:
         raise Unreadable(path, str(e), remedy) from e
 
 
-def validity(database: sqlite3.Connection, columns: Columns, last_index: int) -> str:
+def validity(database: apsw.Connection, columns: Columns, last_index: int) -> str:
     """Return the SQL condition for a valid row of this database, whose log ends at `last_index`, apart from UTF-8."""
-    database.create_function("are_answers", 1, are_answers, deterministic=True)
+    database.create_scalar_function("are_answers", cast("apsw.ScalarProtocol", are_answers), 1, deterministic=True)
     ranges = {
         **dict.fromkeys(_POSITIONS, f"{{0}} BETWEEN 0 AND {end_of(last_index)}"),
         **dict.fromkeys(_LOG_INDEXES, f"{{0}} BETWEEN 0 AND {last_index}"),
@@ -86,17 +99,18 @@ def validity(database: sqlite3.Connection, columns: Columns, last_index: int) ->
 def expected_tables() -> dict[str, Columns]:
     """Return the tables of this release, with meta first."""
     with closing(connect_empty()) as empty:
-        tables = empty.execute("SELECT name FROM sqlite_master WHERE type = 'table' ORDER BY rowid").fetchall()
-        return {table: columns_of(empty, table) for (table,) in tables}
+        tables = empty.execute("SELECT name FROM sqlite_master WHERE type = 'table' ORDER BY rowid").get
+        return {table: columns_of(empty, table) for table in tables}
 
 
-def _flaw_of_schema(database: sqlite3.Connection) -> str:
+def _flaw_of_schema(database: apsw.Connection) -> str:
     query = "SELECT name, sql, type FROM sqlite_master WHERE sql NOT NULL"
     found_words = {str(name).lower(): [name, *str(sql).split()] for name, sql, _ in database.execute(query)}
     with closing(connect_empty()) as empty:
         for name, sql, kind in empty.execute(query):
             is_expected = kind != "table" and (name in found_words or name == _FIRST_INDEX)
-            if is_expected and found_words.get(name) != [name, *sql.split()]:
+            definition = FOLLOWERS_WITHOUT_CHECKSUMS if name == _FIRST_INDEX and not has_checksums(database) else sql
+            if is_expected and found_words.get(name) != [name, *definition.split()]:
                 return f"the definition of {name} is wrong"
     for table, expected in expected_tables().items():
         found, wanted = [*columns_of(database, table).items()], [*expected.items()]
@@ -112,13 +126,13 @@ def _flaw_of_schema(database: sqlite3.Connection) -> str:
     return ""
 
 
-def _flaw_of_trees(database: sqlite3.Connection) -> str:
+def _flaw_of_trees(database: apsw.Connection, full: bool) -> str:
     database.execute("PRAGMA cache_size = -32768")  # KiB, for the look-ups in the indexes
-    (verdict,) = database.execute("PRAGMA integrity_check(1)").fetchone()
-    return "" if verdict == "ok" else str(verdict)
+    verdict = str(next(database.execute(f"PRAGMA {'integrity_check' if full else 'quick_check'}(1)"))[0])
+    return "" if verdict == "ok" else WRONG_CHECKSUM if _OF_WRONG_CHECKSUM in verdict else verdict
 
 
-def _flaw_of_values(database: sqlite3.Connection) -> str:
+def _flaw_of_values(database: apsw.Connection) -> str:
     if database.execute("SELECT count(*), min(typeof(applied_index)) FROM meta").fetchone() != (1, "integer"):
         return "the table meta has no log index"
     last_index = min(read_applied_index(database), entry_of(FOREVER) - 1)

@@ -5,6 +5,8 @@
                               recovery.py and wrong_data.py
     <folder>/incoming/sns.db  a new state that is not current yet
     <folder>/outgoing-*/      a snapshot that is being made for another member
+    <folder>/converting/      a copy of the current state that is getting checksums (conversion.py)
+    <folder>/corrupt/         what the last repair has replaced (repairs.py)
 
 A database is never renamed over another one: SQLite would apply the old write-ahead log to the new file
 (https://www.sqlite.org/howtocorrupt.html, 2.4). The new folder is complete and durable before `current` names it. A
@@ -23,10 +25,10 @@ from tinysns.storage.disk import replace_durably, sync_folder
 from tinysns.storage.schema import StateError
 
 DATABASE = "sns.db"
-INCOMING = "incoming"
+INCOMING, CONVERTING = "incoming", "converting"
 _POINTER, _POINTER_DRAFT = "current", "current.new"
 _PLACED = re.compile(r"\d+b*")
-_TEMPORARY = re.compile(rf"{INCOMING}|outgoing-\w{{8}}")
+_TEMPORARY = re.compile(rf"{INCOMING}|{CONVERTING}|outgoing-\w{{8}}")
 _MAX_NAME_CHARACTERS = 21  # the greatest index, and a "b"
 _SHOWN_CHARACTERS = 12  # of a damaged name
 
@@ -96,7 +98,8 @@ def own_entries(folder: Path) -> list[Path]:
 
 def database_files(folder: Path) -> list[Path]:
     """Return the files of the database in this folder that exist. The database itself is the last one."""
-    names = (DATABASE + suffix for suffix in ("-wal", "-shm", "-journal", "-copying", "-differs", "-differs.new", ""))
+    notes = ("-copying", "-differs", "-differs.new", "-sources", "-sources.new")
+    names = (DATABASE + suffix for suffix in ("-wal", "-shm", "-journal", *notes, ""))
     return [folder / name for name in names if os.path.lexists(folder / name)]
 
 

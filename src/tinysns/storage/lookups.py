@@ -5,8 +5,9 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from sqlite3 import Connection
 from typing import NamedTuple
+
+from apsw import Connection
 
 from tinysns.domain.paging import MAX_PAGE_USERS
 from tinysns.domain.posts import StoredPost
@@ -94,7 +95,7 @@ _POLITE_ROWS = 100
 
 
 class Lookups:
-    """The queries on the state. All methods are thread-safe, block, and can raise sqlite3.Error.
+    """The queries on the state. All methods are thread-safe, block, and can raise apsw.Error.
 
     Views describes `on_bad_disk`.
     """
@@ -150,13 +151,13 @@ class Lookups:
     def end_of_deletions(self, first_index: int, count: int) -> int:
         """Return the log entry by which more than `count` deletions of all users have followed; FOREVER if none."""
         with self._views.view() as view:
-            found = view.database.execute(_LATER_DELETION, {"entry": first_index, "count": count}).fetchall()
-            return int(found[0][0]) if found else FOREVER
+            found = view.database.execute(_LATER_DELETION, {"entry": first_index, "count": count}).get
+            return FOREVER if found is None else int(found)
 
     def forgotten_deletions_index(self) -> int:
         """Return the last log entry whose deletions may be incomplete; 0 if all are stored."""
         with self._views.view() as view:
-            return int(view.database.execute(_FORGOTTEN_DELETIONS).fetchall()[0][0])
+            return int(view.database.execute(_FORGOTTEN_DELETIONS).get)
 
     def is_lost(self, index: int) -> bool:
         """Return whether a restore has skipped this log entry."""

@@ -16,8 +16,9 @@ from collections.abc import Generator
 from contextlib import closing
 from dataclasses import dataclass
 from enum import Enum
-from sqlite3 import Cursor, sqlite_version
 from typing import Self, TypedDict
+
+from apsw import Cursor, sqlite_lib_version
 
 from tinysns.domain.posts import PostRow, StoredPost
 from tinysns.storage.schema import FOREVER, POST_COLUMNS, read_meta
@@ -180,7 +181,7 @@ def timeline(
 
 def timeline_keys(view: ReadView, user: str, cursor: int, limit: int) -> tuple[Keys, bool]:
     """Return the keys of the posts that `timeline` finds forwards, and whether there can be more."""
-    count, text = view.database.execute(_NEXT_KEYS, _narrowed(view, user, cursor, limit, True)).fetchone()
+    count, text = view.database.execute(_NEXT_KEYS, _narrowed(view, user, cursor, limit, True)).get
     return Keys(text or ""), count == limit
 
 
@@ -195,7 +196,7 @@ def by_keys(view: ReadView, keys: Keys, limit: int, characters: int) -> tuple[li
 
 def count_follows(view: ReadView, user: str, cursor: int, limit: int) -> int:
     """Return how many follows of the user end after the cursor, or have not ended. Count up to `limit`."""
-    return int(view.database.execute(_COUNT_FOLLOWS, (user, min(cursor, FOREVER), limit)).fetchone()[0])
+    return int(view.database.execute(_COUNT_FOLLOWS, (user, min(cursor, FOREVER), limit)).get)
 
 
 def by_author(view: ReadView, author: str, cursor: int, limit: int, *, forwards: bool) -> tuple[list[PostRow], bool]:
@@ -212,7 +213,7 @@ def newest(view: ReadView, user: str, limit: int) -> list[PostRow]:
 
 def start_of_newest(view: ReadView, user: str, limit: int) -> int:
     """Return the position of the oldest post that `newest` finds; 0 if there is none."""
-    return int(view.database.execute(_OLDEST_POSITION, _narrowed(view, user, 0, limit, False)).fetchone()[0])
+    return int(view.database.execute(_OLDEST_POSITION, _narrowed(view, user, 0, limit, False)).get)
 
 
 def names(view: ReadView, of: Names, user: str, prefix: str, cursor: str, limit: int) -> tuple[list[str], bool]:
@@ -233,7 +234,7 @@ def count_names(view: ReadView, of: Names, user: str, prefix: str) -> int:
     if of is Names.USERS and not prefix:
         return read_meta(view.database, "user_count")
     query = f"SELECT count(*) FROM ({of.value}) WHERE name >= :first AND name < :end"
-    return int(view.database.execute(query, {"user": user, "first": prefix, "end": prefix + _ABOVE}).fetchone()[0])
+    return int(view.database.execute(query, {"user": user, "first": prefix, "end": prefix + _ABOVE}).get)
 
 
 def _all_from(view: ReadView, user: str, cursor: int, limit: int, forwards: bool) -> _Parameters:
@@ -246,9 +247,7 @@ def _all_from(view: ReadView, user: str, cursor: int, limit: int, forwards: bool
 def _narrowed(view: ReadView, user: str, cursor: int, limit: int, forwards: bool) -> _Parameters:
     """Return the parameters for the next `limit` posts of a timeline, with the smallest known range of positions."""
     parameters = _all_from(view, user, cursor, limit, forwards)
-    count, farthest = view.database.execute(
-        _FARTHEST_FORWARDS if forwards else _FARTHEST_BACKWARDS, parameters
-    ).fetchone()
+    count, farthest = view.database.execute(_FARTHEST_FORWARDS if forwards else _FARTHEST_BACKWARDS, parameters).get
     if count and count == limit:
         if forwards:
             parameters["high"] = farthest + 1
@@ -269,7 +268,7 @@ def _rows_of(view: ReadView, keys: Keys) -> Generator[PostRow, None, None]:
 def _in_order(rows: list[PostRow], forwards: bool) -> list[PostRow]:
     """Return the rows. Raise RuntimeError if they are not sorted, because a timeline would skip posts (G4)."""
     if rows != sorted(rows, reverse=not forwards):
-        raise RuntimeError(f"SQLite {sqlite_version} has returned posts in a wrong order; please report this")
+        raise RuntimeError(f"SQLite {sqlite_lib_version()} has returned posts in a wrong order; please report this")
     return rows
 
 

@@ -8,9 +8,10 @@ A master leaves out the parts that it does not know.
 import hashlib
 import json
 import math
-import sqlite3
 import time
 from dataclasses import dataclass
+
+import apsw
 
 from tinysns.domain import levels
 from tinysns.domain.comparison import MIN_SLICE_ROWS, Cursor, Digest
@@ -28,7 +29,7 @@ _FIRST_STATEMENT_ROWS, _MAX_STATEMENT_ROWS = 20, 4096  # the first one shows how
 # that takes longer than _GENTLE_SECONDS hurries, because its transaction keeps the write-ahead log from being reset.
 _GENTLE_ROWS, _GENTLE_PAUSE_SECONDS, _GENTLE_SECONDS = 512, 0.001, 0.15
 _MAX_CPU_SECONDS = 0.25  # a slice that reaches long posts is given up, and the leader asks for fewer rows
-_CODES_OF_WRONG_DATA = (sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_TOOBIG)
+_ERRORS_OF_WRONG_DATA = (apsw.SQLError, apsw.CorruptError, apsw.NotADBError, apsw.TooBigError)
 _UNREADABLE = Digest(b"", "")
 
 _NAMES = frozenset(("name", "user", "target", "author"))
@@ -121,10 +122,10 @@ class _Pace:
 def digests(view: ReadView, cursor: Cursor, rows: int) -> dict[str, Digest]:
     """Return the digest of the next `rows` rows of each part in `cursor` that this database can be compared by.
 
-    Raise TooSlow, or sqlite3.Error for a failure that says nothing about the data.
+    Raise TooSlow, or apsw.Error for a wrong checksum or a failure that says nothing about the data.
     """
     database, found = view.database, dict[str, Digest]()
-    database.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, _MAX_JOINED_BYTES)
+    database.limit(apsw.SQLITE_LIMIT_LENGTH, _MAX_JOINED_BYTES)
     database.execute("PRAGMA cache_size = -256")  # KiB; a scan reads each page once
     pace = _Pace(may_give_up=rows > MIN_SLICE_ROWS)
     left_out = _left_out(database)
@@ -145,7 +146,7 @@ def past_new_posts(cursor: Cursor, index: int) -> Cursor:
     return {**cursor} | {name: json.dumps([key[0], FOREVER]) for name, key in keys.items() if key[1] > end_of(index)}
 
 
-def _left_out(database: sqlite3.Connection) -> set[str]:
+def _left_out(database: apsw.Connection) -> set[str]:
     """Return the parts in which intact masters can differ."""
     names = {"post_keys"} if lacks_post_keys(database) else set[str]()  # its disk had no room for the index
     # Release 0.3.0 stores no deletions, and 0.4.0 skips those whose post it has swept. The default of the column shows
@@ -156,18 +157,16 @@ def _left_out(database: sqlite3.Connection) -> set[str]:
     return names
 
 
-def _digest_or_unreadable(database: sqlite3.Connection, part: Part, after: str, rows: int, pace: _Pace) -> Digest:
+def _digest_or_unreadable(database: apsw.Connection, part: Part, after: str, rows: int, pace: _Pace) -> Digest:
     try:
         return _digest(database, part, json.loads(after or "[]"), rows, pace)
     except (ValueError, TypeError, OverflowError):  # a key has a wrong type, or is not UTF-8
         return _UNREADABLE
-    except sqlite3.Error as e:
-        if getattr(e, "sqlite_errorcode", 0) & 0xFF not in _CODES_OF_WRONG_DATA:
-            raise
+    except _ERRORS_OF_WRONG_DATA:
         return _UNREADABLE
 
 
-def _digest(database: sqlite3.Connection, part: Part, key: list[str | int], rows: int, pace: _Pace) -> Digest:
+def _digest(database: apsw.Connection, part: Part, key: list[str | int], rows: int, pace: _Pace) -> Digest:
     """Hash each column by itself, so that the number of rows in a statement does not matter."""
     hashes = [hashlib.sha256() for _ in (*part.key, *part.values)]
     queries, fitting_rows = (part.query(is_resumed=False), part.query(is_resumed=True)), _FIRST_STATEMENT_ROWS
@@ -175,7 +174,7 @@ def _digest(database: sqlite3.Connection, part: Part, key: list[str | int], rows
         limit = min(pace.next_rows(), fitting_rows, rows)
         try:
             ((count, *columns),) = database.execute(queries[bool(key)], (*key, limit))
-        except sqlite3.DataError:  # SQLITE_TOOBIG
+        except apsw.TooBigError:
             if limit == 1:
                 raise
             fitting_rows = max(1, limit // 16)

@@ -22,14 +22,16 @@ The format of the log is in https://www.sqlite.org/fileformat2.html#walformat.
 
 import contextlib
 import os
-import sqlite3
 import struct
 import zlib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO
 
-from tinysns.storage.damage import Unreadable, damage_of, translate_damage
+import apsw
+
+from tinysns.storage import checksums
+from tinysns.storage.damage import QUERY_ERRORS, Unreadable, damage_of, translate_damage
 from tinysns.storage.schema import connect, connect_unchanging, read_applied_index
 
 _HEADER_BYTES, _FRAME_HEADER_BYTES = 32, 24
@@ -77,7 +79,7 @@ def has_log(database: Path) -> bool:
         return False
 
 
-def _find_damage(database: Path, reader: sqlite3.Connection) -> str:
+def _find_damage(database: Path, reader: apsw.Connection) -> str:
     """Return what is wrong with the log, or an empty string. Read it last, because a running master extends it."""
     noted_index, noted_header = _read_note(database)
     copied_index = max(noted_index, _index_without_log(database))
@@ -93,11 +95,12 @@ def _find_damage(database: Path, reader: sqlite3.Connection) -> str:
 def _index_without_log(database: Path) -> int:
     """Return the applied index in the file itself, or 0 if an unfinished checkpoint has left it unreadable."""
     with contextlib.closing(connect_unchanging(database)) as alone:
+        checksums.set_verifying(alone, False)  # a checkpoint may be writing the page
         try:
             # A power cut can tear the page. The text before the index shows that the row is where the page says.
             row = alone.execute("SELECT applied_index FROM meta WHERE typeof(cluster_id) = 'text'").fetchone()
-        except sqlite3.DatabaseError as e:
-            if damage_of(e, database) is None and e.sqlite_errorcode != sqlite3.SQLITE_ERROR:
+        except QUERY_ERRORS as e:
+            if damage_of(e, database) is None and not isinstance(e, apsw.SQLError):
                 raise
             return 0
     return row[0] if row and isinstance(row[0], int) else 0

@@ -15,8 +15,8 @@ with each transaction, and SQLite uses the space again.
 """
 
 from dataclasses import dataclass
-from sqlite3 import Connection
 
+from apsw import Connection
 from msgspec import Struct
 
 from tinysns.domain import levels
@@ -105,7 +105,7 @@ def _before_newest(view: ReadView, low: int, posts: int, slack_posts: int) -> in
         return high
     while high - low > 1:
         cuts = [low + (high - low) * part // _PARTS for part in range(_PARTS)]
-        counts = [after_high + count for count in view.database.execute(_COUNT_AFTER, (*cuts, low, high)).fetchone()]
+        counts = [after_high + count for count in view.database.execute(_COUNT_AFTER, (*cuts, low, high)).get]
         best = max((part for part in range(_PARTS) if counts[part] >= posts), default=0)
         low = cuts[best]
         if counts[best] <= posts + slack_posts:

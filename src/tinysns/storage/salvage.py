@@ -2,18 +2,22 @@
 
 A scan ends at the first corrupt page, so each table is then also read backwards, and posts and follows user by user.
 Rows between two corrupt pages of one user, or of another table, are lost. Invalid bytes in a post become U+FFFD.
+A page with a wrong checksum is read like any other, because it can hide a whole table, and its table is reported.
 A corrupt inner page hides all rows below it, so the loss is estimated from the indexes, which have pages of their own.
 
 Rejected: `.recover` of the sqlite3 shell, which not every build has, and which keeps invalid values.
 """
 
-import sqlite3
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+import apsw
+
 from tinysns.domain.positions import MAX_EXACT_INDEX, entry_of
+from tinysns.storage import checksums
+from tinysns.storage.damage import QUERY_ERRORS
 from tinysns.storage.integrity import expected_tables, validity
 from tinysns.storage.recovery import has_log
 from tinysns.storage.schema import (
@@ -30,10 +34,10 @@ from tinysns.storage.schema import (
     write_lost_entries,
 )
 
-_Row = tuple[object, ...]
-_READ_ERRORS = (sqlite3.Error, UnicodeDecodeError)
+_Row = tuple[int | str | bytes, ...]
 _BY_USER = {"posts": "author", "follows": "user"}
 _WITH_POSITIONS = ("users", "follows", "posts")
+_NOT_COPIED_META = {"id", "applied_index", "user_count", "level", "has_checksums"}
 _LAST_POSITION = f"""
 SELECT max(coalesce((SELECT max(since) FROM users), 0), coalesce((SELECT max(position) FROM posts), 0),
   coalesce((SELECT max(CASE until WHEN {FOREVER} THEN since ELSE max(since, until) END) FROM follows), 0))
@@ -83,10 +87,10 @@ def copy_valid_rows(source: Path, target: Path) -> Losses:
             _copy_table(reader, new, table, tables[table], MAX_EXACT_INDEX)
         rebuilt_users = 0
         for table in sorted(reader.incomplete_tables & _BY_USER.keys()):
-            rebuilt_users += new.execute(_REBUILD_USERS).rowcount
+            rebuilt_users += _rebuild_users(new)
             for (user,) in new.execute("SELECT name FROM users"):
                 _copy_rows(reader, new, table, tables[table], MAX_EXACT_INDEX, user)
-        rebuilt_users += new.execute(_REBUILD_USERS).rowcount
+        rebuilt_users += _rebuild_users(new)
         if rebuilt_users:
             reader.incomplete_tables.add("users")
         last_index = _copy_meta(reader, new, tables.pop("meta"))
@@ -100,22 +104,26 @@ def copy_valid_rows(source: Path, target: Path) -> Losses:
     return Losses(sorted(reader.incomplete_tables), estimated, rebuilt_users)
 
 
+def _rebuild_users(new: apsw.Connection) -> int:
+    new.execute(_REBUILD_USERS)
+    return new.changes()
+
+
 class _Reader:
     """Reads what it can, and notes the tables in which it could not read everything."""
 
-    def __init__(self, database: sqlite3.Connection) -> None:
+    def __init__(self, database: apsw.Connection) -> None:
         self.incomplete_tables = set[str]()
         self._database = database
-        self._has_replaced = False
-        database.text_factory = self._decode
-        with suppress(*_READ_ERRORS):
+        checksums.set_verifying(database, False)
+        with suppress(*QUERY_ERRORS):
             database.execute("PRAGMA writable_schema = ON")  # tolerates a truncated file, and a corrupt definition
 
     def columns(self, table: str, expected: Columns) -> Columns:
         """Return the expected columns that the table has. Those of earlier releases have fewer."""
         try:
             return {name: expected[name] for name in columns_of(self._database, table) if name in expected}
-        except _READ_ERRORS:
+        except QUERY_ERRORS:
             self.incomplete_tables.add(table)
             return {}
 
@@ -124,20 +132,24 @@ class _Reader:
         try:
             ((version,),) = self._database.execute("PRAGMA user_version")
             is_expected = version >= FIRST_VERSIONS.get(table, 0) or columns_of(self._database, table)
+            self._database.execute("PRAGMA shrink_memory")  # only a page that is read from the file is verified
+            checksums.set_verifying(self._database, True)
             if not is_expected or self._database.execute(f"PRAGMA integrity_check({table})").fetchone() == ("ok",):
                 return
-        except _READ_ERRORS:
+        except QUERY_ERRORS:
             pass
+        finally:
+            checksums.set_verifying(self._database, False)
         self.incomplete_tables.add(table)
 
-    def estimate(self, table: str, new: sqlite3.Connection) -> int | None:
+    def estimate(self, table: str, new: apsw.Connection) -> int | None:
         """Return about how many rows the table had, or None if no count is readable that covers the saved rows."""
         ((saved,),) = new.execute(_COUNTS[table][0])
         if table not in self.incomplete_tables:
             return int(saved)
         counts = []
         for query in _COUNTS[table]:
-            with suppress(*_READ_ERRORS):
+            with suppress(*QUERY_ERRORS):
                 counts += [count for (count,) in self._database.execute(query) if isinstance(count, int)]
         return max((count for count in counts if count >= saved), default=None)
 
@@ -145,41 +157,37 @@ class _Reader:
         """Yield the valid rows, some of them twice."""
         keys = sorted((name for name, (_, place) in columns.items() if place), key=lambda name: columns[name][1])
         where, parameters = (f"WHERE {_BY_USER[table]} = ?", [of_user]) if of_user else ("", [])
-        select = f"SELECT {validity(self._database, columns, last_index)}, {', '.join(columns)} FROM {table} {where}"
+        values = ", ".join(f"CAST({name} AS BLOB)" if kind == "TEXT" else name for name, (kind, _) in columns.items())
+        select = f"SELECT {validity(self._database, columns, last_index)}, {values} FROM {table} {where}"
         for direction in ("ASC", "DESC"):
             order = ", ".join(f"{key} {direction}" for key in keys or [*columns])
             try:
-                yield from self._valid(table, f"{select} ORDER BY {order}", parameters, [*columns])
+                yield from self._valid(table, f"{select} ORDER BY {order}", parameters, columns)
                 return
-            except _READ_ERRORS:
+            except QUERY_ERRORS:
                 self.incomplete_tables.add(table)
 
-    def _valid(self, table: str, query: str, parameters: Sequence[str], names: Sequence[str]) -> Iterator[_Row]:
-        self._has_replaced = False
+    def _valid(self, table: str, query: str, parameters: Sequence[str], columns: Columns) -> Iterator[_Row]:
+        texts = [(at, name) for at, (name, (kind, _)) in enumerate(columns.items()) if kind == "TEXT"]
         for is_valid, *values in self._database.execute(query, parameters):
-            if self._has_replaced or not is_valid:
+            changed = set[str]()
+            for at, name in texts if is_valid else ():
+                data, values[at] = values[at], values[at].decode(errors="replace")
+                if "\ufffd" in values[at] and values[at].encode() != data:
+                    changed.add(name)
+            if changed or not is_valid:
                 self.incomplete_tables.add(table)
-                others = (value for name, value in zip(names, values, strict=True) if name != "text")
-                is_valid = is_valid and not any(isinstance(value, str) and "\ufffd" in value for value in others)
-                self._has_replaced = False
-            if is_valid:
+            if is_valid and changed <= {"text"}:
                 yield tuple(values)
 
-    def _decode(self, data: bytes) -> str:
-        try:
-            return data.decode()
-        except UnicodeDecodeError:
-            self._has_replaced = True
-            return data.decode(errors="replace")
 
-
-def _copy_table(reader: _Reader, new: sqlite3.Connection, table: str, expected: Columns, last_index: int) -> None:
+def _copy_table(reader: _Reader, new: apsw.Connection, table: str, expected: Columns, last_index: int) -> None:
     reader.check(table)
     _copy_rows(reader, new, table, expected, last_index)
 
 
 def _copy_rows(
-    reader: _Reader, new: sqlite3.Connection, table: str, expected: Columns, last_index: int, of_user: str = ""
+    reader: _Reader, new: apsw.Connection, table: str, expected: Columns, last_index: int, of_user: str = ""
 ) -> None:
     if not (columns := reader.columns(table, expected)):
         return
@@ -190,17 +198,18 @@ def _copy_rows(
     new.executemany(insert, reader.rows(table, columns, last_index, of_user))
 
 
-def _copy_meta(reader: _Reader, new: sqlite3.Connection, expected: Columns) -> int:
+def _copy_meta(reader: _Reader, new: apsw.Connection, expected: Columns) -> int:
     """Copy each valid value that a restore does not set. Return the log index, which covers all copied positions."""
 
     def read(name: str, last_index: int) -> list[_Row]:
         return [*reader.rows("meta", {name: expected[name]}, last_index)][:1]
 
+    reader.check("meta")
     stored = [index for (index,) in read("applied_index", MAX_EXACT_INDEX) if isinstance(index, int)]
-    last_index = max([entry_of(new.execute(_LAST_POSITION).fetchone()[0]), *stored])
+    last_index = max([entry_of(new.execute(_LAST_POSITION).get), *stored])
     if stored != [last_index]:
         reader.incomplete_tables.add("meta")
     new.execute("UPDATE meta SET applied_index = ?, limit_posts = ?", (last_index, UNKNOWN_LIMIT))
-    for name in reader.columns("meta", expected).keys() - {"id", "applied_index", "user_count", "level"}:
+    for name in reader.columns("meta", expected).keys() - _NOT_COPIED_META:
         new.executemany(f"UPDATE meta SET {name} = ?", read(name, last_index))
     return last_index

@@ -4,12 +4,17 @@ A later release can add columns, tables and indexes, and then be rolled back to 
 columns that they insert or select, and with two tables, the table of each column that the other one could also get.
 """
 
-import sqlite3
+from contextlib import closing
 from pathlib import Path
 from typing import get_type_hints
 
+import apsw
+
 from tinysns.domain import levels
 from tinysns.domain.posts import StoredPost
+from tinysns.storage import checksums
+from tinysns.storage.portable import APPLICATION_ID
+from tinysns.storage.portable import StateError as StateError
 
 FOREVER = 1 << 62
 """`until` of an active follow: greater than every position"""
@@ -25,7 +30,6 @@ Columns = dict[str, tuple[str, int]]
 
 SCHEMA_VERSION = 3
 _FIRST_VERSION = 1  # the oldest version that `complete_schema` can upgrade
-APPLICATION_ID = 0x534E5321  # "SNS!"; identifies our files, also for `file sns.db`
 
 POST_COLUMNS = ", ".join(StoredPost._fields)
 """Select or insert these, so that a row has the order of a StoredPost."""
@@ -88,6 +92,11 @@ _FOLLOWED = "CREATE INDEX IF NOT EXISTS followed ON follows(user, until)"
 _POST_KEYS = "CREATE INDEX post_keys ON posts(author, position)"
 _POST_KEYS_BYTES = "SELECT coalesce(sum(length(author) + 14), 0) FROM posts"
 _INDEX_COPIES = 3  # while an index is created: in the sorter's file, in the write-ahead log, and in the database
+# With `since` and `until`, a query for followers needs no look-up in the table. Release 0.9.0 rejects that definition,
+# so a file gets it together with its checksums.
+_FOLLOWERS = f"CREATE INDEX followers ON follows(target, user, since, until) WHERE until = {FOREVER}"
+FOLLOWERS_WITHOUT_CHECKSUMS = _FOLLOWERS.replace(", since, until", "")
+_HAS_CHECKSUMS = "has_checksums INTEGER NOT NULL DEFAULT 0"
 # A trigger, so that the count stays right while release 0.2.0 uses the file.
 _COUNT_USERS = "CREATE TRIGGER count_users AFTER INSERT ON users BEGIN UPDATE meta SET user_count = user_count + 1; END"
 _TABLES = f"""
@@ -100,6 +109,7 @@ _TABLES = f"""
 -- swept_position: rows up to it are deleted. level: the features that all members can apply.
 -- refused_index: the last entry that has refused a post for lack of space without storing the answer.
 -- swept_index: forgotten_index after the last round through all sessions. The next goes on at swept_session.
+-- has_checksums: 1 if each page of this file ends with a checksum. Change such a file with no other program.
 CREATE TABLE meta(
   id INTEGER PRIMARY KEY CHECK (id = 1),
   cluster_id TEXT NOT NULL,
@@ -110,7 +120,8 @@ CREATE TABLE meta(
   limit_posts INTEGER NOT NULL DEFAULT 0,
   {", ".join(_NOTES)},
   level INTEGER NOT NULL DEFAULT {levels.NEWEST},
-  {", ".join(_OF_SESSIONS)}
+  {", ".join(_OF_SESSIONS)},
+  {_HAS_CHECKSUMS}
 );
 
 -- since: position (log entry << 16 | number in the entry) of the first login.
@@ -129,7 +140,7 @@ CREATE TABLE follows(
   until INTEGER NOT NULL,
   PRIMARY KEY (user, target, since)
 ) WITHOUT ROWID;
-CREATE INDEX followers ON follows(target, user) WHERE until = {FOREVER};
+{_FOLLOWERS};
 {_FOLLOWED};
 
 -- time_unix_ns: the leader's clock, for display only; the order is that of the positions.
@@ -165,14 +176,6 @@ PRAGMA user_version = {levels.NEWEST};
 """
 
 
-class StateError(Exception):
-    """The state on disk cannot be used. str() is a sentence that says why, and what to do."""
-
-    def __init__(self, problem: str, remedy: str = "") -> None:
-        self.problem = problem
-        super().__init__(f"{problem}; {remedy}" if remedy else problem)
-
-
 class StateLocked(StateError):
     """Another process holds a lock on the state. Try again: the lock may be released.
 
@@ -197,43 +200,34 @@ class UnknownSchema(StateError):
 
 def write_empty(path: Path, cluster_id: str) -> None:
     """Create an empty state in a single file, without a write-ahead log. The caller must sync it."""
-    database = sqlite3.connect(path, isolation_level=None)
-    try:
-        database.executescript(f"BEGIN; {_TABLES}")
-        database.execute(
-            "INSERT INTO meta(id, cluster_id, applied_index, installed_index) VALUES (1, ?, 0, 0)", (cluster_id,)
-        )
-        database.execute("COMMIT")
-    finally:
-        database.close()
+    with closing(checksums.create(path)) as database, database:
+        database.execute(_TABLES)
+        columns = "id, cluster_id, applied_index, installed_index, has_checksums"
+        database.execute(f"INSERT INTO meta({columns}) VALUES (1, ?, 0, 0, 1)", (cluster_id,))
 
 
-def connect_empty() -> sqlite3.Connection:
+def connect_empty() -> apsw.Connection:
     """Open a database in memory that has this release's schema and no rows."""
-    database = sqlite3.connect(":memory:")
-    database.executescript(_TABLES)
+    database = apsw.Connection(":memory:")
+    database.execute(_TABLES)
     return database
 
 
-def connect(path: Path, *, read_only: bool, busy_seconds: float = 5.0) -> sqlite3.Connection:
-    """Open an existing file. The connection starts no implicit transactions, and serves one thread at a time."""
-    mode = "ro" if read_only else "rw"
-    return sqlite3.connect(
-        f"{path.absolute().as_uri()}?mode={mode}",
-        uri=True,
-        isolation_level=None,
-        check_same_thread=False,
-        timeout=busy_seconds,
-        cached_statements=512,
-    )
+def connect(path: Path, *, read_only: bool, busy_seconds: float = 5.0) -> apsw.Connection:
+    """Open an existing file. The connection serves one thread at a time."""
+    flags = apsw.SQLITE_OPEN_URI | (apsw.SQLITE_OPEN_READONLY if read_only else apsw.SQLITE_OPEN_READWRITE)
+    database = apsw.Connection(path.absolute().as_uri(), flags, statementcachesize=512)
+    database.set_busy_timeout(round(busy_seconds * 1000))
+    database.config(apsw.SQLITE_DBCONFIG_ENABLE_QPSG, 1)  # or SQLite plans a query again for each value of its LIMIT
+    return database
 
 
-def connect_unchanging(path: Path) -> sqlite3.Connection:
+def connect_unchanging(path: Path) -> apsw.Connection:
     """Open a file that no process writes, without its write-ahead log. This needs no locks, and creates no files."""
-    return sqlite3.connect(f"{path.absolute().as_uri()}?immutable=1", uri=True, isolation_level=None)
+    return apsw.Connection(f"{path.absolute().as_uri()}?immutable=1", apsw.SQLITE_OPEN_URI | apsw.SQLITE_OPEN_READONLY)
 
 
-def check_belongs(database: sqlite3.Connection, cluster_id: str) -> None:
+def check_belongs(database: apsw.Connection, cluster_id: str) -> None:
     """Raise UnknownSchema or ForeignState, unless this is a state of the given cluster."""
     found = read_cluster_id(database)
     if found != cluster_id:
@@ -242,7 +236,7 @@ def check_belongs(database: sqlite3.Connection, cluster_id: str) -> None:
         )
 
 
-def read_cluster_id(database: sqlite3.Connection) -> str:
+def read_cluster_id(database: apsw.Connection) -> str:
     """Return the id of the cluster that the state belongs to. Raise UnknownSchema."""
     application = _number(database, "PRAGMA application_id")
     version = _number(database, "PRAGMA user_version")
@@ -255,16 +249,16 @@ def read_cluster_id(database: sqlite3.Connection) -> str:
             f"the state has schema version {version}, but this release supports at most {levels.NEWEST}",
             "run the release that wrote it",
         )
-    (found,) = database.execute("SELECT max(cluster_id) FROM meta").fetchone()  # corruption can remove the row
-    return str(found)
+    return str(database.execute("SELECT max(cluster_id) FROM meta").get)  # corruption can remove the row
 
 
-def complete_schema(database: sqlite3.Connection) -> None:
+def complete_schema(database: apsw.Connection) -> None:
     """Add the columns, tables, indexes and the trigger that states of earlier versions lack."""
     # The level comes before the limit, which shows the release, so that an interrupted call finds the same one again.
     level = levels.REMOVALS if "limit_posts" in columns_of(database, "meta") else levels.OLDEST
     by_release = (f"level INTEGER NOT NULL DEFAULT {level}", f"limit_posts INTEGER NOT NULL DEFAULT {UNKNOWN_LIMIT}")
-    of_meta = (("meta", column) for column in (_FORGOTTEN_INDEX, *_RETENTION, *by_release, *_NOTES, *_OF_SESSIONS))
+    added = (_FORGOTTEN_INDEX, *_RETENTION, *by_release, *_NOTES, *_OF_SESSIONS, _HAS_CHECKSUMS)
+    of_meta = (("meta", column) for column in added)
     of_others = ((table, column) for table, columns in ADDED_COLUMNS.items() for column in columns)
     for table, column in (*of_meta, *of_others):
         if column.split()[0] not in columns_of(database, table):
@@ -273,20 +267,20 @@ def complete_schema(database: sqlite3.Connection) -> None:
     database.execute(_OLDER_SESSIONS)
     database.execute(_TICKS)
     database.execute(_FOLLOWED)
-    database.executescript(_DELETIONS)
+    database.execute(_DELETIONS)
     database.execute(_LOST_ENTRIES)
     if not _number(database, "SELECT count(*) FROM sqlite_master WHERE name = 'count_users'"):
         count = "UPDATE meta SET user_count = (SELECT count(*) FROM users)"
-        database.executescript(f"BEGIN IMMEDIATE; {count}; {_COUNT_USERS}; COMMIT")
+        database.execute(f"BEGIN IMMEDIATE; {count}; {_COUNT_USERS}; COMMIT")
     if _number(database, "PRAGMA user_version") < SCHEMA_VERSION:
         database.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
 
 
-def lacks_post_keys(database: sqlite3.Connection) -> bool:
+def lacks_post_keys(database: apsw.Connection) -> bool:
     return not _number(database, "SELECT count(*) FROM sqlite_master WHERE name = 'post_keys'")
 
 
-def room_for_post_keys(database: sqlite3.Connection, free_bytes: int) -> int:
+def room_for_post_keys(database: apsw.Connection, free_bytes: int) -> int:
     """Return the bytes that `add_post_keys` needs at most. Read all posts only if `free_bytes` may be too few."""
     file_bytes = _number(database, "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
     if _INDEX_COPIES * file_bytes <= free_bytes:  # the index is smaller than its table
@@ -294,33 +288,44 @@ def room_for_post_keys(database: sqlite3.Connection, free_bytes: int) -> int:
     return _INDEX_COPIES * _number(database, _POST_KEYS_BYTES)
 
 
-def add_post_keys(database: sqlite3.Connection) -> None:
+def add_post_keys(database: apsw.Connection) -> None:
     database.execute(_POST_KEYS)
 
 
-def write_level(database: sqlite3.Connection, level: int) -> None:
+def has_checksums(database: apsw.Connection) -> bool:
+    """Return whether the file is meant to have page checksums. Its schema can be that of any release."""
+    query = "SELECT 1 FROM meta WHERE has_checksums"
+    return "has_checksums" in columns_of(database, "meta") and bool(database.execute(query).fetchall())
+
+
+def note_checksums(database: apsw.Connection) -> None:
+    """Record that the file has got its checksums, and make the change that has waited for them."""
+    database.execute(f"DROP INDEX followers; {_FOLLOWERS}; UPDATE meta SET has_checksums = 1")
+
+
+def write_level(database: apsw.Connection, level: int) -> None:
     """Store a level above SCHEMA_VERSION. It is also the version of the file, so that earlier releases refuse that."""
     database.execute("UPDATE meta SET level = ?", (level,))
     database.execute(f"PRAGMA user_version = {level}")
 
 
-def write_lost_entries(database: sqlite3.Connection, first_index: int, last_index: int) -> None:
+def write_lost_entries(database: apsw.Connection, first_index: int, last_index: int) -> None:
     statement = "INSERT OR REPLACE INTO lost_entries(first_entry, last_entry) VALUES (?, ?)"
     database.execute(statement, (first_index, last_index))
 
 
-def read_applied_index(database: sqlite3.Connection) -> int:
+def read_applied_index(database: apsw.Connection) -> int:
     """Return the log index of the state, as the current transaction sees it."""
     return _number(database, "SELECT applied_index FROM meta")
 
 
-def read_meta(database: sqlite3.Connection, column: str) -> int:
+def read_meta(database: apsw.Connection, column: str) -> int:
     return _number(database, f"SELECT {column} FROM meta")
 
 
-def read_retention(database: sqlite3.Connection) -> tuple[int, int, int, int]:
+def read_retention(database: apsw.Connection) -> tuple[int, int, int, int]:
     """Return (gone_position, mark_position, marked_posts, limit_posts) of the table meta."""
-    found = database.execute("SELECT gone_position, mark_position, marked_posts, limit_posts FROM meta").fetchone()
+    found = database.execute("SELECT gone_position, mark_position, marked_posts, limit_posts FROM meta").get
     return found[0], found[1], found[2], found[3]
 
 
@@ -334,12 +339,12 @@ def unsigned(stored: int) -> int:
     return stored & ((1 << 64) - 1)
 
 
-def columns_of(database: sqlite3.Connection, table: str) -> Columns:
+def columns_of(database: apsw.Connection, table: str) -> Columns:
     rows = database.execute("SELECT name, type, pk FROM pragma_table_info(?)", (table,))
     return {name: (kind, key_place) for name, kind, key_place in rows}
 
 
-def _number(database: sqlite3.Connection, query: str) -> int:
+def _number(database: apsw.Connection, query: str) -> int:
     if (row := database.execute(query).fetchone()) is None:  # only the table meta can lack its row
         raise StateError("the table meta of the state is empty", "rebuild this member from the others")
     return int(row[0])

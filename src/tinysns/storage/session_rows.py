@@ -6,7 +6,8 @@ ids, several for each page. If both have a session, the row in `sessions` counts
 """
 
 from collections.abc import Iterator, Mapping
-from sqlite3 import Connection
+
+from apsw import Connection
 
 from tinysns.domain import levels
 from tinysns.storage.schema import FIRST_SESSION, signed, unsigned

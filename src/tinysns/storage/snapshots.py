@@ -5,11 +5,14 @@ enough.
 """
 
 import shutil
-import sqlite3
+from collections.abc import Collection
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
+import apsw
+
+from tinysns.storage import checksums, wrong_data
 from tinysns.storage.damage import translate_damage
 from tinysns.storage.disk import sync_file, sync_folder
 from tinysns.storage.integrity import check_integrity, translate_corruption
@@ -38,9 +41,8 @@ class Staged:
 def copy_state(source: Source, target: Path) -> int:
     """Write a snapshot of the current database to a new file. Return its applied index.
 
-    Call this from any thread, while others write. A backup in one step is one read transaction
-    (https://www.sqlite.org/c3ref/backup_finish.html), and releases the GIL. Until it ends, the write-ahead log of the
-    source cannot be reset.
+    Call this from any thread, while others write. Until it ends, the write-ahead log of the source cannot be reset.
+    Raise Unreadable if a page has a wrong checksum.
 
     This copies pages, because a master waits for it. A backup copies rows (backups.py), which is slower.
 
@@ -53,12 +55,9 @@ def copy_state(source: Source, target: Path) -> int:
             translate_damage(source.database()),
             closing(Views(source)) as views,
             views.view() as view,
-            closing(sqlite3.connect(target, isolation_level=None)) as copy,
+            closing(checksums.create(target, has_checksums=checksums.is_verifying(view.database))) as copy,
         ):
-            # No other process uses the file yet, and a crash discards it. So it needs no journal, and no syncs.
-            copy.execute("PRAGMA journal_mode = OFF")
-            copy.execute("PRAGMA synchronous = OFF")
-            view.database.backup(copy, pages=-1)
+            checksums.copy_pages(view.database, copy)
     except BaseException:  # after any error, the file is incomplete and useless
         target.unlink(missing_ok=True)
         raise
@@ -79,14 +78,18 @@ class Staging:
     def write(self, data: bytes) -> None:
         self._file.write(data)
 
-    def finish(self, applied_index: int) -> Staged:
-        """Check the snapshot, mark it as installed at its index, and sync it. Raise BadCopy."""
+    def finish(self, applied_index: int, sources: Collection[int] = ()) -> Staged:
+        """Check the snapshot, mark it as installed at its index, and sync it. Raise BadCopy.
+
+        `sources`: the node ids of the members whose rows it copies (wrong_data.py).
+        """
         self._file.close()
         try:
             self._check_and_mark(applied_index)
-        except (StateError, sqlite3.DatabaseError) as error:
+        except (StateError, apsw.Error) as error:
             self.discard()
             raise BadCopy(f"cannot use the received snapshot: {error}") from error
+        wrong_data.write_sources(self._path, sources)
         sync_file(self._path)
         sync_folder(self._folder)
         return Staged(self._folder, applied_index)

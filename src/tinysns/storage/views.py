@@ -1,6 +1,5 @@
 """Read transactions for any thread. They also work while a snapshot replaces the database file."""
 
-import sqlite3
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -9,11 +8,12 @@ from pathlib import Path
 from queue import Empty, LifoQueue
 from typing import Protocol
 
-from tinysns.storage.damage import damage_of
-from tinysns.storage.schema import connect, read_applied_index, read_retention
+import apsw
 
-_IOERR_CORRUPTFS = sqlite3.SQLITE_IOERR | 33 << 8  # EIO outside a statement; Python can lack its name
-_READ_ERRORS = (sqlite3.SQLITE_IOERR_READ, _IOERR_CORRUPTFS)
+from tinysns.storage.damage import QUERY_ERRORS, Unreadable, code_of, damage_of, require_verifying
+from tinysns.storage.schema import connect, read_applied_index, read_meta, read_retention
+
+_READ_ERRORS = (apsw.SQLITE_IOERR_READ, apsw.SQLITE_IOERR_CORRUPTFS)  # the second is EIO outside a statement
 
 
 class Source(Protocol):
@@ -29,7 +29,7 @@ class Source(Protocol):
 class ReadView:
     """A read transaction. It sees the state as it was right after entry `applied_index`."""
 
-    database: sqlite3.Connection
+    database: apsw.Connection
     applied_index: int
 
     def gone_position(self) -> int:
@@ -40,7 +40,8 @@ class ReadView:
 @dataclass(frozen=True, slots=True)
 class _Connection:
     path: Path
-    database: sqlite3.Connection
+    database: apsw.Connection
+    has_checksums: bool
 
 
 class Views:
@@ -56,7 +57,7 @@ class Views:
 
     @contextmanager
     def view(self, *, shared: bool = False) -> Iterator[ReadView]:
-        """Open a read transaction. Raise sqlite3.Error.
+        """Open a read transaction. Raise apsw.Error or Unreadable.
 
         `shared`: until it ends, return it for all further views of this thread.
         """
@@ -74,7 +75,7 @@ class Views:
             connection.database.execute("COMMIT")
         except BaseException as e:  # after any error: a connection in a transaction must not return to the pool
             connection.database.close()
-            if isinstance(e, sqlite3.Error):
+            if isinstance(e, QUERY_ERRORS):
                 self._check_disk(e, connection.path)
             raise
         finally:
@@ -99,24 +100,26 @@ class Views:
                 connection = self._take(path)
                 connection.database.execute("BEGIN")
                 applied_index = read_applied_index(connection.database)
+                if connection.has_checksums:
+                    require_verifying(connection.database, path)
                 # A file that is being removed may have lost its write-ahead log, and then shows an old state. So use
                 # this transaction only if the file is still current.
                 if self._source.database() == path:
                     return connection, applied_index
-            except sqlite3.Error as e:
+            except (*QUERY_ERRORS, Unreadable) as e:
                 if self._source.database() == path:
                     self._check_disk(e, path)
                     raise
             if connection is not None:
                 connection.database.close()
 
-    def _check_disk(self, error: sqlite3.Error, path: Path) -> None:
+    def _check_disk(self, error: Exception, path: Path) -> None:
         """Report a bad disk. Other errors, such as a lack of descriptors, fail only their query."""
         if path != self._source.database():  # a snapshot has replaced the file
             return
-        if damage := damage_of(error, path):
+        if damage := error if isinstance(error, Unreadable) else damage_of(error, path):
             self._on_bad_disk(damage)
-        elif getattr(error, "sqlite_errorcode", 0) in _READ_ERRORS:
+        elif code_of(error) in _READ_ERRORS:
             self._on_bad_disk(OSError(f"cannot read {path} ({error}); check its disk"))
 
     def _take(self, path: Path) -> _Connection:
@@ -126,4 +129,5 @@ class Views:
                 if connection.path == path:
                     return connection
                 connection.database.close()
-        return _Connection(path, connect(path, read_only=True))
+        database = connect(path, read_only=True)
+        return _Connection(path, database, bool(read_meta(database, "has_checksums")))

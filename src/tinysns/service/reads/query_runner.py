@@ -25,13 +25,14 @@ import asyncio
 import itertools
 import math
 import resource
-import sqlite3
 import time
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from enum import Enum, auto
 from typing import Any, NamedTuple, TypeAlias, TypeVar
+
+import apsw
 
 from tinysns.replication.interface import Submitter
 from tinysns.rpc.failures import CallFailed
@@ -241,12 +242,10 @@ class QueryRunner:
                 return query()
             except CallFailed as e:
                 return e
-            except sqlite3.OperationalError as e:
-                if getattr(e, "sqlite_errorcode", 0) != sqlite3.SQLITE_INTERRUPT:
-                    raise
+            except apsw.InterruptError:
                 return _Abandoned.FOR_THREADS
             finally:
-                view.database.set_progress_handler(None, 0)
+                view.database.set_progress_handler(None)
 
     def _skip_loop(self, cost: _Cost, factor: float) -> None:
         now = time.monotonic()

@@ -41,25 +41,27 @@ class FetchStateRequest(_message.Message):
     def __init__(self, cluster_id: _Optional[str] = ..., at_least_index: _Optional[int] = ..., copy_id: _Optional[str] = ..., offset_bytes: _Optional[int] = ...) -> None: ...
 
 class StateChunk(_message.Message):
-    __slots__ = ("applied_index", "size_bytes", "data", "copy_id", "offset_bytes")
+    __slots__ = ("applied_index", "size_bytes", "data", "copy_id", "offset_bytes", "sources")
     APPLIED_INDEX_FIELD_NUMBER: _ClassVar[int]
     SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     COPY_ID_FIELD_NUMBER: _ClassVar[int]
     OFFSET_BYTES_FIELD_NUMBER: _ClassVar[int]
+    SOURCES_FIELD_NUMBER: _ClassVar[int]
     applied_index: int
     size_bytes: int
     data: bytes
     copy_id: str
     offset_bytes: int
-    def __init__(self, applied_index: _Optional[int] = ..., size_bytes: _Optional[int] = ..., data: _Optional[bytes] = ..., copy_id: _Optional[str] = ..., offset_bytes: _Optional[int] = ...) -> None: ...
+    sources: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, applied_index: _Optional[int] = ..., size_bytes: _Optional[int] = ..., data: _Optional[bytes] = ..., copy_id: _Optional[str] = ..., offset_bytes: _Optional[int] = ..., sources: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class StatusRequest(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
 
 class MasterStatus(_message.Message):
-    __slots__ = ("name", "address", "node", "cluster_id", "incarnation", "pid", "serving", "problem", "role", "leader", "leader_address", "term", "first_index", "last_index", "commit_index", "applied_index", "users", "posts_delivered", "open_streams", "local_reads", "forwarded_writes", "local_writes", "snapshots_installed", "free_bytes", "resident_bytes", "release", "started_unix_ns", "free_inodes", "fsyncs", "turns", "wakes", "pending_writes", "fsync_usual_ms", "log_bytes", "voters", "learners", "router_problems", "short_of_space", "retention_posts", "reader", "listed", "next_node", "level", "release_level", "aside", "cause", "router_causes", "link_cause", "load_cause", "data_cause", "compared_seconds_ago")
+    __slots__ = ("name", "address", "node", "cluster_id", "incarnation", "pid", "serving", "problem", "role", "leader", "leader_address", "term", "first_index", "last_index", "commit_index", "applied_index", "users", "posts_delivered", "open_streams", "local_reads", "forwarded_writes", "local_writes", "snapshots_installed", "free_bytes", "resident_bytes", "release", "started_unix_ns", "free_inodes", "fsyncs", "turns", "wakes", "pending_writes", "fsync_usual_ms", "log_bytes", "voters", "learners", "router_problems", "short_of_space", "retention_posts", "reader", "listed", "next_node", "level", "release_level", "aside", "cause", "router_causes", "link_cause", "load_cause", "data_cause", "compared_seconds_ago", "has_checksums", "checksum_cause", "recent_repairs", "repair_cause")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
@@ -111,6 +113,10 @@ class MasterStatus(_message.Message):
     LOAD_CAUSE_FIELD_NUMBER: _ClassVar[int]
     DATA_CAUSE_FIELD_NUMBER: _ClassVar[int]
     COMPARED_SECONDS_AGO_FIELD_NUMBER: _ClassVar[int]
+    HAS_CHECKSUMS_FIELD_NUMBER: _ClassVar[int]
+    CHECKSUM_CAUSE_FIELD_NUMBER: _ClassVar[int]
+    RECENT_REPAIRS_FIELD_NUMBER: _ClassVar[int]
+    REPAIR_CAUSE_FIELD_NUMBER: _ClassVar[int]
     name: str
     address: str
     node: int
@@ -162,7 +168,11 @@ class MasterStatus(_message.Message):
     load_cause: _problem_pb2.Problem
     data_cause: _problem_pb2.Problem
     compared_seconds_ago: float
-    def __init__(self, name: _Optional[str] = ..., address: _Optional[str] = ..., node: _Optional[int] = ..., cluster_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., pid: _Optional[int] = ..., serving: _Optional[bool] = ..., problem: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., first_index: _Optional[int] = ..., last_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., users: _Optional[int] = ..., posts_delivered: _Optional[int] = ..., open_streams: _Optional[int] = ..., local_reads: _Optional[int] = ..., forwarded_writes: _Optional[int] = ..., local_writes: _Optional[int] = ..., snapshots_installed: _Optional[int] = ..., free_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., release: _Optional[str] = ..., started_unix_ns: _Optional[int] = ..., free_inodes: _Optional[int] = ..., fsyncs: _Optional[int] = ..., turns: _Optional[int] = ..., wakes: _Optional[int] = ..., pending_writes: _Optional[int] = ..., fsync_usual_ms: _Optional[float] = ..., log_bytes: _Optional[int] = ..., voters: _Optional[_Iterable[int]] = ..., learners: _Optional[_Iterable[int]] = ..., router_problems: _Optional[_Iterable[str]] = ..., short_of_space: _Optional[bool] = ..., retention_posts: _Optional[int] = ..., reader: _Optional[bool] = ..., listed: _Optional[_Iterable[_Union[ListedMember, _Mapping]]] = ..., next_node: _Optional[int] = ..., level: _Optional[int] = ..., release_level: _Optional[int] = ..., aside: _Optional[bool] = ..., cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., router_causes: _Optional[_Iterable[_Union[_problem_pb2.Problem, _Mapping]]] = ..., link_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., load_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., data_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., compared_seconds_ago: _Optional[float] = ...) -> None: ...
+    has_checksums: bool
+    checksum_cause: _problem_pb2.Problem
+    recent_repairs: int
+    repair_cause: _problem_pb2.Problem
+    def __init__(self, name: _Optional[str] = ..., address: _Optional[str] = ..., node: _Optional[int] = ..., cluster_id: _Optional[str] = ..., incarnation: _Optional[int] = ..., pid: _Optional[int] = ..., serving: _Optional[bool] = ..., problem: _Optional[str] = ..., role: _Optional[_Union[Role, str]] = ..., leader: _Optional[int] = ..., leader_address: _Optional[str] = ..., term: _Optional[int] = ..., first_index: _Optional[int] = ..., last_index: _Optional[int] = ..., commit_index: _Optional[int] = ..., applied_index: _Optional[int] = ..., users: _Optional[int] = ..., posts_delivered: _Optional[int] = ..., open_streams: _Optional[int] = ..., local_reads: _Optional[int] = ..., forwarded_writes: _Optional[int] = ..., local_writes: _Optional[int] = ..., snapshots_installed: _Optional[int] = ..., free_bytes: _Optional[int] = ..., resident_bytes: _Optional[int] = ..., release: _Optional[str] = ..., started_unix_ns: _Optional[int] = ..., free_inodes: _Optional[int] = ..., fsyncs: _Optional[int] = ..., turns: _Optional[int] = ..., wakes: _Optional[int] = ..., pending_writes: _Optional[int] = ..., fsync_usual_ms: _Optional[float] = ..., log_bytes: _Optional[int] = ..., voters: _Optional[_Iterable[int]] = ..., learners: _Optional[_Iterable[int]] = ..., router_problems: _Optional[_Iterable[str]] = ..., short_of_space: _Optional[bool] = ..., retention_posts: _Optional[int] = ..., reader: _Optional[bool] = ..., listed: _Optional[_Iterable[_Union[ListedMember, _Mapping]]] = ..., next_node: _Optional[int] = ..., level: _Optional[int] = ..., release_level: _Optional[int] = ..., aside: _Optional[bool] = ..., cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., router_causes: _Optional[_Iterable[_Union[_problem_pb2.Problem, _Mapping]]] = ..., link_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., load_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., data_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., compared_seconds_ago: _Optional[float] = ..., has_checksums: _Optional[bool] = ..., checksum_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ..., recent_repairs: _Optional[int] = ..., repair_cause: _Optional[_Union[_problem_pb2.Problem, _Mapping]] = ...) -> None: ...
 
 class ListedMember(_message.Message):
     __slots__ = ("name", "node", "reader")
@@ -206,7 +216,7 @@ class SliceRequest(_message.Message):
     def __init__(self, cluster_id: _Optional[str] = ..., index: _Optional[int] = ..., cursor: _Optional[_Mapping[str, str]] = ..., rows: _Optional[int] = ...) -> None: ...
 
 class SliceDigests(_message.Message):
-    __slots__ = ("node", "applied_index", "is_read", "digests", "is_too_slow", "cpu_seconds", "differs", "utilization")
+    __slots__ = ("node", "applied_index", "is_read", "digests", "is_too_slow", "cpu_seconds", "differs", "utilization", "sources")
     class DigestsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -222,6 +232,7 @@ class SliceDigests(_message.Message):
     CPU_SECONDS_FIELD_NUMBER: _ClassVar[int]
     DIFFERS_FIELD_NUMBER: _ClassVar[int]
     UTILIZATION_FIELD_NUMBER: _ClassVar[int]
+    SOURCES_FIELD_NUMBER: _ClassVar[int]
     node: int
     applied_index: int
     is_read: bool
@@ -230,7 +241,8 @@ class SliceDigests(_message.Message):
     cpu_seconds: float
     differs: bool
     utilization: float
-    def __init__(self, node: _Optional[int] = ..., applied_index: _Optional[int] = ..., is_read: _Optional[bool] = ..., digests: _Optional[_Mapping[str, PartDigest]] = ..., is_too_slow: _Optional[bool] = ..., cpu_seconds: _Optional[float] = ..., differs: _Optional[bool] = ..., utilization: _Optional[float] = ...) -> None: ...
+    sources: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, node: _Optional[int] = ..., applied_index: _Optional[int] = ..., is_read: _Optional[bool] = ..., digests: _Optional[_Mapping[str, PartDigest]] = ..., is_too_slow: _Optional[bool] = ..., cpu_seconds: _Optional[float] = ..., differs: _Optional[bool] = ..., utilization: _Optional[float] = ..., sources: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class PartDigest(_message.Message):
     __slots__ = ("sha256", "last_key")
