@@ -1,9 +1,11 @@
 """Change a database as an administrator, a flipped bit or a later release would."""
 
-import sqlite3
 from contextlib import closing
 
+from tinysns.storage import checksums
+from tinysns.storage.checksums import PAGE_BYTES
 from tinysns.storage.integrity import expected_tables
+from tinysns.storage.schema import FOLLOWERS_WITHOUT_CHECKSUMS, connect
 
 # For each table, a change of one row that stays valid, and that no later write of the tests undoes.
 EDITS = {
@@ -36,20 +38,45 @@ INSERT INTO likes VALUES ('bob', 1);
 
 
 def edit(database, *statements):
-    """The master may run."""
-    with closing(sqlite3.connect(database, timeout=60)) as connection, connection:
+    """Change rows or the schema, with right page checksums. The master may run."""
+    with closing(connect(database, read_only=False, busy_seconds=60)) as connection:
+        connection.execute("BEGIN IMMEDIATE")
         for statement in statements:
-            assert connection.execute(statement).rowcount, statement
+            connection.execute(statement)
+            assert connection.changes() or not statement.startswith(("INSERT", "UPDATE", "DELETE")), statement
+        connection.execute("COMMIT")
+
+
+def run_script(database, script):
+    """Run statements outside a transaction, with right page checksums."""
+    with closing(connect(database, read_only=False)) as connection:
+        connection.execute(script).fetchall()
+
+
+def root_offset(database, tree):
+    """Return the byte at which the first page of a table or an index begins."""
+    with closing(connect(database, read_only=False)) as connection:  # a read-only one would leave files behind
+        roots = dict(connection.execute("SELECT name, rootpage FROM sqlite_schema")) | {"sqlite_schema": 1}
+    return (roots[tree] - 1) * PAGE_BYTES
 
 
 def replace_in_page(database, tree, old, new):
-    """Change bytes in the only page of a table or an index. The file must not be open."""
-    with closing(sqlite3.connect(database)) as connection:
-        ((page,),) = connection.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", (tree,))
-        ((page_bytes,),) = connection.execute("PRAGMA page_size")
+    """Change bytes in the only page of a table or an index, with a right checksum. The file must not be open."""
+    start = root_offset(database, tree)
     with database.open("r+b") as file:
-        file.seek((page - 1) * page_bytes)
-        content = file.read(page_bytes)
+        file.seek(start)
+        content = file.read(PAGE_BYTES)
         assert old in content
-        file.seek((page - 1) * page_bytes)
+        file.seek(start)
         file.write(content.replace(old, new))
+    checksums.seal(database)
+
+
+def remove_checksums(database):
+    """Give a database the pages and the index of followers of release 0.9.0. The file must not be open."""
+    plain = database.with_name("plain.db")
+    with closing(connect(database, read_only=False)) as connection:
+        connection.execute("VACUUM INTO ?", (f"{plain.absolute().as_uri()}?reserve=0",))
+    run_script(plain, f"DROP INDEX followers; {FOLLOWERS_WITHOUT_CHECKSUMS}; ALTER TABLE meta DROP has_checksums")
+    assert plain.read_bytes()[20] == 0  # the reserved bytes of each page
+    plain.replace(database)

@@ -1,17 +1,18 @@
 """Build log entries and states for tests."""
 
 import contextlib
-import sqlite3
 import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from tests.storage.edits import remove_checksums, root_offset
 from tinysns.domain import levels
 from tinysns.domain.writes import Answer, Command, Deletion, Follow, Login, Outcome, Post, Unfollow, Write
+from tinysns.storage.checksums import PAGE_BYTES
 from tinysns.storage.entries import Item, encode_command, encode_item
 from tinysns.storage.layout import database_in_force
 from tinysns.storage.lookups import Lookups
-from tinysns.storage.schema import write_empty, write_level
+from tinysns.storage.schema import connect, write_empty, write_level
 from tinysns.storage.snapshots import Staged
 from tinysns.storage.state import StateMachine
 from tinysns.storage.ticks import KEPT_TICKS, TICKS_PER_EXPIRY, Tick
@@ -50,13 +51,11 @@ def post(session: int, number: int, author: str, *texts: str) -> Command:
 
 
 def lose_first_page(database: Path, table: str) -> None:
-    """Destroy the first page of a table. The file must not be open."""
-    with contextlib.closing(sqlite3.connect(database)) as opened:
-        roots = dict(opened.execute("SELECT name, rootpage FROM sqlite_schema")) | {"sqlite_schema": 1}
-        (page_bytes,) = opened.execute("PRAGMA page_size").fetchone()
+    """Fill the first page of a table with zeros, which pass its checksum. The file must not be open."""
+    start = root_offset(database, table)
     with database.open("r+b") as file:
-        file.seek((roots[table] - 1) * page_bytes)
-        file.write(bytes(page_bytes))
+        file.seek(start)
+        file.write(bytes(PAGE_BYTES))
 
 
 def empty_backup(folder: Path) -> Path:
@@ -66,11 +65,13 @@ def empty_backup(folder: Path) -> Path:
 
 
 def lower_level(folder: Path, level: int) -> None:
-    """Remove from a closed state what the release of this level did not store."""
-    with contextlib.closing(sqlite3.connect(database_in_force(folder))) as database:
+    """Remove from a closed state what the release of this level did not store, including the page checksums."""
+    path = database_in_force(folder)
+    if level < levels.WHOLE_DAY:
+        remove_checksums(path)
+    with contextlib.closing(connect(path, read_only=False)) as database:
         if level >= levels.ONE_LIMIT:
             write_level(database, level)
-            database.commit()
             return
         for column in ("level", "limit_posts") if level == levels.OLDEST else ("level",):
             database.execute(f"ALTER TABLE meta DROP COLUMN {column}")
