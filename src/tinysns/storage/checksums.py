@@ -15,6 +15,7 @@ one process: they would not see each other's locks.
 """
 
 import os
+import struct
 from contextlib import closing
 from pathlib import Path
 
@@ -23,6 +24,7 @@ import apsw.sqlite_extra
 
 PAGE_BYTES = 4096  # SQLite's default, which every release has used
 _RESERVED_BYTES = 8
+_FIRST_TRUNK_AT = 32  # in the header
 _FIRST_WRONG_PAGE = f"""
 WITH RECURSIVE pages(start) AS (
   SELECT 0 UNION ALL SELECT start + {PAGE_BYTES} FROM pages WHERE start + {PAGE_BYTES} < length(?1)
@@ -96,6 +98,23 @@ class PageFile:
 
     def first_wrong(self, pages: range) -> int | None:
         """Return the first of these pages whose checksum is wrong. The first page of the file is 0. Raise OSError."""
-        content = os.pread(self._file.fileno(), len(pages) * PAGE_BYTES, pages.start * PAGE_BYTES)
+        content = self._read(pages.start, len(pages))
         start = self._verifier.execute(_FIRST_WRONG_PAGE, (content,)).get if content else None
         return None if start is None else pages.start + int(start) // PAGE_BYTES
+
+    def has_wrong_free_page(self) -> bool:
+        """Verify the pages that `PRAGMA quick_check` skips, in a file that has passed it and has no write-ahead log.
+
+        Their list is described in https://www.sqlite.org/fileformat2.html#the_freelist. It counts pages from 1.
+        """
+        (trunk,) = struct.unpack_from(">I", self._read(0), _FIRST_TRUNK_AT)
+        while trunk:
+            content = self._read(trunk - 1)
+            trunk, count = struct.unpack_from(">2I", content)
+            leaves = struct.unpack_from(f">8x{count}I", content)
+            if any(self.first_wrong(range(leaf - 1, leaf)) is not None for leaf in leaves):
+                return True
+        return False
+
+    def _read(self, first: int, count: int = 1) -> bytes:
+        return os.pread(self._file.fileno(), count * PAGE_BYTES, first * PAGE_BYTES)

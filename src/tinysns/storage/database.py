@@ -14,7 +14,7 @@ from msgspec import structs
 from tinysns.domain import levels
 from tinysns.domain.posts import StoredPost
 from tinysns.storage.checksums import PageFile
-from tinysns.storage.damage import require_verifying, translate_damage
+from tinysns.storage.damage import Unreadable, require_verifying, translate_damage
 from tinysns.storage.disk import other_lockers, sync_folder
 from tinysns.storage.failed_writes import repair_failed_writes
 from tinysns.storage.ledger import Changes, Ledger
@@ -87,7 +87,7 @@ class Database:
                 self._require_verifying()
                 complete_schema(self.writer)
                 _index_post_keys(self.writer, path, reserve_bytes)
-                self.writer.execute("PRAGMA journal_mode = WAL")
+                self.writer.execute("PRAGMA journal_mode = WAL").fetchall()  # apsw commits after the last row
             self.writer.execute("PRAGMA synchronous = NORMAL")
             self.writer.execute("PRAGMA secure_delete = ON")  # overwrites deleted texts with zeros
             self.writer.execute("PRAGMA cache_size = -16384")  # KiB
@@ -145,7 +145,11 @@ class Database:
         """Begin a transaction, and take its lock at once. Raise StateLocked or Unreadable."""
         with translate_locks(self.path), translate_damage(self.path):
             self.writer.execute("BEGIN IMMEDIATE")
-        self._require_verifying()
+        try:
+            self._require_verifying()
+        except Unreadable:  # the next call must find the same, and no open transaction
+            self.writer.execute("ROLLBACK")
+            raise
 
     def commit(self, ledger: Ledger, changes: Changes, applied_index: int) -> None:
         """Write the changes of the ledger, and commit the transaction."""
@@ -203,12 +207,7 @@ class Database:
         return not sessions.limit and self._session_sweeper.swept_index < sessions.forgotten_index
 
     def copy_to_database(self, mode: str) -> None:
-        """Copy the write-ahead log to the database. Call this after a commit beyond `copied_index`, or prevent commits.
-
-        Otherwise, SQLite before 3.51.3 can lose commits (https://www.sqlite.org/wal.html#walresetbug). If the whole log
-        is copied already, the next commit resets it. A checkpoint that starts at that moment takes the new frames for
-        copied ones. While some frames are not copied, no commit resets the log.
-        """
+        """Copy the write-ahead log to the database, with this mode of `PRAGMA wal_checkpoint`."""
         _, frames, copied_frames = self.checkpointer.execute(f"PRAGMA wal_checkpoint({mode})").get
         if copied_frames == frames >= 0:  # both are -1 if another checkpoint runs
             note_copy_finished(self.path)

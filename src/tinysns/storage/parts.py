@@ -34,7 +34,7 @@ _UNREADABLE = Digest(b"", "")
 
 _NAMES = frozenset(("name", "user", "target", "author"))
 # How the value of a column is joined, unless it is a number. One flipped bit turns a text into a blob with the same
-# bytes, which breaks reads; blobs sort after all texts. Hex hides NULs, at which SQLite before 3.37 ends a joined text.
+# bytes, which breaks reads; blobs sort after all texts. Texts are in hex, as in the digests of earlier releases.
 _JOINED = {
     **dict.fromkeys(_NAMES, "iif({0} < x'', {0}, '?')"),
     **dict.fromkeys(("token_sha256", "answers", "owner"), "iif({0} >= x'', hex({0}), '?')"),

@@ -13,7 +13,7 @@ from pathlib import Path
 import apsw
 
 from tinysns.storage import checksums, wrong_data
-from tinysns.storage.damage import translate_damage
+from tinysns.storage.damage import WRONG_CHECKSUM, Unreadable, translate_damage
 from tinysns.storage.disk import sync_file, sync_folder
 from tinysns.storage.integrity import check_integrity, translate_corruption
 from tinysns.storage.layout import DATABASE, INCOMING
@@ -105,10 +105,14 @@ class Staging:
             closing(connect(self._path, read_only=False)) as database,
         ):
             # Without a write-ahead log beside it, the file can be renamed before it is opened for use.
-            database.execute("PRAGMA journal_mode = DELETE")
+            database.execute("PRAGMA journal_mode = DELETE").fetchall()
             check_belongs(database, self._cluster_id)
             check_integrity(database, self._path, _OTHER_SNAPSHOT)
             found = read_applied_index(database)
             if found != applied_index:
                 raise BadCopy(f"it is at log index {found}, not {applied_index}")
             database.execute("UPDATE meta SET installed_index = ?", (applied_index,))
+            has_checksums = checksums.is_verifying(database)
+        with closing(checksums.PageFile(self._path)) as pages:
+            if has_checksums and pages.has_wrong_free_page():  # the scan would blame this member's disk for it
+                raise Unreadable(self._path, WRONG_CHECKSUM, _OTHER_SNAPSHOT)

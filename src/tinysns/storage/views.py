@@ -2,7 +2,7 @@
 
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from queue import Empty, LifoQueue
@@ -106,12 +106,13 @@ class Views:
                 # this transaction only if the file is still current.
                 if self._source.database() == path:
                     return connection, applied_index
+                connection.database.close()
             except (*QUERY_ERRORS, Unreadable) as e:
+                if connection is not None:  # the error would keep it open, while a repair replaces the file
+                    connection.database.close()
                 if self._source.database() == path:
                     self._check_disk(e, path)
                     raise
-            if connection is not None:
-                connection.database.close()
 
     def _check_disk(self, error: Exception, path: Path) -> None:
         """Report a bad disk. Other errors, such as a lack of descriptors, fail only their query."""
@@ -129,5 +130,8 @@ class Views:
                 if connection.path == path:
                     return connection
                 connection.database.close()
-        database = connect(path, read_only=True)
-        return _Connection(path, database, bool(read_meta(database, "has_checksums")))
+        with ExitStack() as on_error:
+            database = on_error.enter_context(closing(connect(path, read_only=True)))
+            has_checksums = bool(read_meta(database, "has_checksums"))
+            on_error.pop_all()
+        return _Connection(path, database, has_checksums)
