@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import sqlite3
 from types import SimpleNamespace
 
 import grpc
@@ -16,6 +15,7 @@ from tinysns.course.held_posts import MAX_HELD_BYTES
 from tinysns.course.interfaces import interfaces
 from tinysns.course.texts import SPRING2019
 from tinysns.domain.names import MAX_TEXT_BYTES
+from tinysns.storage.schema import connect
 from tinysns.wire.csce438.sns_pb2 import Message
 
 pytestmark = pytest.mark.usefixtures("friends")
@@ -25,7 +25,7 @@ both_kinds = pytest.mark.parametrize(("method", "end"), [("Timeline", "\n"), (CH
 
 def stored(master: Member) -> list[str]:
     """Return the posts of all authors."""
-    with contextlib.closing(sqlite3.connect(master.state.database())) as database:
+    with contextlib.closing(connect(master.state.database(), read_only=True)) as database:
         return [text for (text,) in database.execute("SELECT text FROM posts ORDER BY position")]
 
 

@@ -20,6 +20,7 @@ from tinysns.master.snapshot_sender import MAX_TRANSFERS
 from tinysns.replication.replica import View
 from tinysns.rpc.failures import CallFailed
 from tinysns.service.counters import Counters
+from tinysns.storage.damage import Unreadable
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2 as pb
 
@@ -31,7 +32,7 @@ class Standing:
     applied_index: int = 7
     free_bytes: int = 1 << 40
     disk_is_stalled: bool = False
-    data: SimpleNamespace = field(default_factory=lambda: SimpleNamespace(cause=None))
+    data: SimpleNamespace = field(default_factory=lambda: SimpleNamespace(cause=None, sources=()))
     since: float = field(default_factory=time.monotonic)
     led_seconds: list[float] = field(default_factory=list)
 
@@ -63,10 +64,15 @@ class Context:
 
 
 def service(
-    folder: Path, state: StateMachine, replica: Standing, digest: Callable[[], tuple[int, str]] = lambda: (0, "")
+    folder: Path,
+    state: StateMachine,
+    replica: Standing,
+    digest: Callable[[], tuple[int, str]] = lambda: (0, ""),
+    on_bad_disk: Callable[[Exception], None] = lambda _: None,
 ) -> MasterService:
     lookups, nobody = SimpleNamespace(digest=digest), SimpleNamespace()
-    return MasterService(settings(folder), "c1", 1, replica, nobody, nobody, state, lookups, Counters(), nobody, nobody)
+    parts = (replica, nobody, nobody, state, lookups, Counters(), nobody, nobody, nobody)
+    return MasterService(settings(folder), "c1", 1, *parts, on_bad_disk)
 
 
 @pytest.fixture
@@ -91,6 +97,20 @@ async def test_a_transfer_ends_when_the_data_turns_out_to_be_wrong(
     with pytest.raises(CallFailed, match="its data differs"):
         await sending
     assert len(context.chunks) == 2
+
+
+async def test_a_snapshot_with_a_wrong_checksum_is_not_sent_and_reports_the_disk(
+    tmp_path: Path, state: StateMachine
+) -> None:
+    state.tidy()
+    with state.database().open("r+b") as file:
+        file.seek(-100, os.SEEK_END)
+        file.write(b"\1")
+    reported, context = list[Exception](), Context()
+    with pytest.raises(Unreadable, match="wrong checksum"):
+        await service(tmp_path, state, Standing(), on_bad_disk=reported.append).FetchState(REQUEST, context)
+    assert [*map(type, reported)] == [Unreadable]
+    assert not any(chunk.data for chunk in context.chunks)
 
 
 async def test_concurrent_receivers_share_one_snapshot_that_leaves_no_file(

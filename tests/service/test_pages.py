@@ -10,6 +10,7 @@ certainly had no effect.
 import asyncio
 import random
 
+import apsw
 import pytest
 
 from tests.service.support import Member, NativeTimeline, fails, members
@@ -100,7 +101,7 @@ async def test_a_page_takes_one_transaction_and_no_report_to_routers(master: Mem
     statements, reports = [], []
     master.counters.on_streams = lambda: reports.append(1)
     with master.lookups.view() as view:
-        view.database.set_trace_callback(statements.append)
+        view.database.trace_v2(apsw.SQLITE_TRACE_STMT, lambda event: statements.append(event["sql"]))
     assert len((await master.sns.GetPosts(PostsRequest(timeline_of="ann"))).posts) == 1
     assert (await master.sns.GetUsers(UsersRequest(followed_by="ann"))).users == ["bob"]
     assert (statements.count("BEGIN"), reports) == (2, [])

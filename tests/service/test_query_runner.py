@@ -5,12 +5,12 @@ import contextlib
 import itertools
 import math
 import os
-import sqlite3
 import threading
 from functools import partial
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock, PropertyMock
 
+import apsw
 import pytest
 
 from tests.storage.logs import CLUSTER, Log
@@ -214,7 +214,7 @@ async def test_a_failed_or_cancelled_query_does_not_affect_the_next_one(runner, 
     await asyncio.sleep(0)
     tasks[0].cancel()
     outcomes = await asyncio.gather(*tasks, return_exceptions=True)
-    assert list(map(type, outcomes)) == [asyncio.CancelledError, CallFailed, CallFailed, sqlite3.OperationalError, bool]
+    assert list(map(type, outcomes)) == [asyncio.CancelledError, CallFailed, CallFailed, apsw.SQLError, bool]
     assert connections == [connections[0]] * 2, "a refusal keeps its connection"
 
 

@@ -40,11 +40,14 @@ INSERT INTO likes VALUES ('bob', 1);
 def edit(database, *statements):
     """Change rows or the schema, with right page checksums. The master may run."""
     with closing(connect(database, read_only=False, busy_seconds=60)) as connection:
-        connection.execute("BEGIN IMMEDIATE")
         for statement in statements:
+            is_change = statement.startswith(("INSERT", "UPDATE", "DELETE"))
+            if is_change and not connection.in_transaction:  # VACUUM fails inside a transaction
+                connection.execute("BEGIN IMMEDIATE")
             connection.execute(statement)
-            assert connection.changes() or not statement.startswith(("INSERT", "UPDATE", "DELETE")), statement
-        connection.execute("COMMIT")
+            assert connection.changes() or not is_change, statement
+        if connection.in_transaction:
+            connection.execute("COMMIT")
 
 
 def run_script(database, script):

@@ -12,6 +12,8 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+import apsw
+
 from tinysns import storage
 
 PACKAGE = Path(storage.__file__).parent
@@ -27,17 +29,24 @@ class Statement:
     place: tuple[str, int]  # the file and the line that ran it
 
 
-def growing_steps(database: sqlite3.Connection, sql: str, parameters: Any = ()) -> list[str]:
+def is_script(sql: str) -> bool:
+    """Return whether the text has more than one statement."""
+    return any(apsw.complete(sql[: end.end()]) for end in re.finditer(r";(?=\s*\S)", sql))
+
+
+def growing_steps(database: apsw.Connection | sqlite3.Connection, sql: str, parameters: Any = ()) -> list[str]:
     """Return the steps of a plan that read a whole table or index, or a range of it without a LIMIT."""
     if re.match(r"\s*(VACUUM|ANALYZE|REINDEX|CREATE|ALTER|DROP|PRAGMA \w+_check)\b", sql):
         return ["it has no plan, and can read everything"]
-    if re.match(r"\s*(PRAGMA|BEGIN|COMMIT)", sql):
+    if is_script(sql) and not all(part.split()[0] == "PRAGMA" for part in sql.split(";")):
+        return ["a script has no plan"]
+    if re.match(r"\s*(PRAGMA|BEGIN|COMMIT|ROLLBACK|EXPLAIN)", sql):
         return []
     steps = [row[3] for row in database.cursor().execute(f"EXPLAIN QUERY PLAN {sql}", parameters)]
     subqueries = {step.split()[1] for step in steps if step.startswith(("CO-ROUTINE", "MATERIALIZE"))}
     growing = []
     for step in steps:
-        read = re.match(r"(SCAN|SEARCH) (?:TABLE )?(\S+)", step)
+        read = re.match(r"(SCAN|SEARCH) (\S+)", step)
         if not read or read[2] in subqueries or _TABLES_OF_FIXED_SIZE.fullmatch(read[2]):
             continue
         has_key = re.search(r"\(\w+=\?", step)
@@ -58,21 +67,26 @@ def recording() -> Iterator[list[Statement]]:
             callers = [f"{Path(frame.filename).stem}.{frame.name}" for frame in frames]
             statements.append(Statement(sql, steps, callers, (frames[-1].filename, frames[-1].lineno or 0)))
 
-    class Recorder(sqlite3.Connection):
-        def execute(self, sql: str, parameters: Any = (), /) -> sqlite3.Cursor:
+    class Recording:
+        def execute(self, sql: str, parameters: Any = (), /) -> Any:
             record(sql, growing_steps(self, sql, parameters))
             return super().execute(sql, parameters)
 
-        def executemany(self, sql: str, parameters: Iterable[Any], /) -> sqlite3.Cursor:
+        def executemany(self, sql: str, parameters: Iterable[Any], /) -> Any:
             rows = list(parameters)
             record(sql, growing_steps(self, sql, rows[0] if rows else [None] * sql.count("?")))
             return super().executemany(sql, rows)
 
-        def executescript(self, sql: str, /) -> sqlite3.Cursor:
-            record(sql, ["a script has no plan"])
-            return super().executescript(sql)
+    class Recorder(Recording, apsw.Connection):
+        pass
 
-    with mock.patch.object(sqlite3, "connect", partial(sqlite3.connect, factory=Recorder)):
+    class StockRecorder(Recording, sqlite3.Connection):  # for backup_file.py
+        pass
+
+    with (
+        mock.patch.object(apsw, "Connection", Recorder),
+        mock.patch.object(sqlite3, "connect", partial(sqlite3.connect, factory=StockRecorder)),
+    ):
         yield statements
 
 
@@ -87,7 +101,7 @@ def not_run(statements: list[Statement]) -> Iterator[str]:
             match node:
                 case ast.Attribute(attr="execute", value=ast.Attribute(attr="_ledger")):
                     pass  # it executes commands
-                case ast.Attribute(attr="execute" | "executemany" | "executescript"):
+                case ast.Attribute(attr="execute" | "executemany"):
                     if (str(path), node.end_lineno) not in places:
                         yield f"{path.name}:{node.lineno}"
                 case ast.Constant(value=str(text)) if node not in docstrings and _SQL_WORD.search(text):
@@ -95,7 +109,7 @@ def not_run(statements: list[Statement]) -> Iterator[str]:
                         yield f"{path.name}:{node.lineno}: {text}"
 
 
-def statements_of_triggers(database: sqlite3.Connection) -> Iterator[str]:
+def statements_of_triggers(database: apsw.Connection) -> Iterator[str]:
     """Yield the conditions and statements of all triggers, with a parameter for each value of the changed row."""
     for (trigger,) in database.execute("SELECT sql FROM sqlite_master WHERE type = 'trigger'").fetchall():
         head, _, body = re.sub(r"(?i)\b(new|old)\.\w+", "?", trigger).partition("BEGIN")

@@ -1,10 +1,10 @@
 """Tokens of registered names are checked when a write is applied."""
 
-import sqlite3
 from pathlib import Path
 
 import pytest
 
+from tests.storage.edits import edit, remove_checksums
 from tests.storage.logs import CLUSTER, Log, digest, entry, outcomes, post
 from tinysns.domain.writes import Command, Follow, Login, Outcome, Post, Register, Unfollow, Write
 from tinysns.storage.lookups import Lookups
@@ -87,15 +87,14 @@ def test_accounts_survive_a_restart(owned: StateMachine, tmp_path: Path) -> None
 def test_a_state_of_the_first_version_is_brought_up_to_date(machine: StateMachine, log: Log, tmp_path: Path) -> None:
     log.login("ann")
     machine.close()
-    with sqlite3.connect(machine.database()) as database:
-        for change in (
-            "DROP TABLE accounts",
-            "ALTER TABLE sessions DROP COLUMN owner",
-            "DROP INDEX followed",
-            "PRAGMA user_version = 1",
-        ):
-            database.execute(change)
-    database.close()
+    remove_checksums(machine.database())
+    edit(
+        machine.database(),
+        "DROP TABLE accounts",
+        "ALTER TABLE sessions DROP COLUMN owner",
+        "DROP INDEX followed",
+        "PRAGMA user_version = 1",
+    )
     machine = StateMachine.open(tmp_path / "state", CLUSTER)
     assert outcome_of(machine, Register("ann", OLD)) is Outcome.DONE
     assert outcome_of(machine, _ANN_POSTS) is Outcome.DENIED

@@ -146,6 +146,7 @@ def test_ctrl_c_during_the_copy_leaves_nothing(host: Host) -> None:
     def interrupt() -> None:
         raise KeyboardInterrupt
 
+    host.set_free(RESERVE_MB + 40)  # with more room, so small a copy ends before the first check of the disk
     host.during_the_copy(interrupt)
     with pytest.raises(KeyboardInterrupt):
         host.back_up()

@@ -19,22 +19,28 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from tests.storage.edits import LATER_SCHEMA
+from tests.storage.edits import LATER_SCHEMA, remove_checksums, run_script
 from tests.storage.logs import CLUSTER, Log, entry, lose_first_page, stage
 from tinysns.cli.__main__ import main
 from tinysns.domain.writes import Command, Deletion, Login, Register
 from tinysns.storage import backup_file, backups
 from tinysns.storage.damage import Unreadable
+from tinysns.storage.integrity import expected_tables
 from tinysns.storage.lookups import Lookups
-from tinysns.storage.schema import StateError
+from tinysns.storage.schema import StateError, connect
 from tinysns.storage.state import StateMachine
 
 USERS, POSTS_EACH, PAGE_BYTES = ("ann", "bob", "cyd"), 60, 4096
 POSTS = len(USERS) * POSTS_EACH - 1
 
 
+@pytest.fixture(scope="module", params=[True, False], ids=["page checksums", "earlier release"])
+def has_page_checksums(request: pytest.FixtureRequest) -> bool:
+    return request.param
+
+
 @pytest.fixture(scope="module")
-def intact(tmp_path_factory: pytest.TempPathFactory) -> bytes:
+def intact(tmp_path_factory: pytest.TempPathFactory, has_page_checksums: bool) -> bytes:
     """A backup with rows in every table."""
     folder = tmp_path_factory.mktemp("intact")
     with closing(StateMachine.create(folder / "state", CLUSTER)) as machine:
@@ -43,6 +49,8 @@ def intact(tmp_path_factory: pytest.TempPathFactory) -> bytes:
         log.follow("bob", "ann"), log.follow("bob", "cyd"), log.unfollow("bob", "cyd")
         firsts = [log.post(user, *(f"post {n} of {user} " + "é" * 100 for n in range(POSTS_EACH))) for user in USERS]
         log.do(Deletion("ann", firsts[0] + 1)), log.do(Register("dee", b"\1" * 32))
+    if not has_page_checksums:
+        remove_checksums(machine.database())
     backups.make(folder / "state", folder / "backup.db", 0, 0)
     return (folder / "backup.db").read_bytes()
 
@@ -59,11 +67,6 @@ def flipped(data: bytes, places: range, count: int) -> Iterator[bytes]:
         copy = bytearray(data)
         copy[chance.choice(places)] ^= 1 << chance.randrange(8)
         yield bytes(copy)
-
-
-def edit(path: Path, script: str) -> None:
-    with closing(sqlite3.connect(path)) as database:
-        database.executescript(script)
 
 
 def restore_and_use(backup: Path) -> None:
@@ -130,29 +133,50 @@ FLAWS = {
         CREATE TABLE accounts(name TEXT PRIMARY KEY, token_sha256 BLOB NOT NULL, later NOT NULL) WITHOUT ROWID
     """,
     "an index that disagrees with its table": """
+        DROP INDEX post_keys; CREATE INDEX post_keys ON posts(upper(author), position);
+        PRAGMA writable_schema = ON;
+        UPDATE sqlite_master SET sql = 'CREATE INDEX post_keys ON posts(author, position)' WHERE name = 'post_keys'
+    """,
+    "an index that lacks rows": """
         DROP INDEX post_keys; CREATE INDEX post_keys ON posts(author, position) WHERE author != 'bob';
         PRAGMA writable_schema = ON;
         UPDATE sqlite_master SET sql = 'CREATE INDEX post_keys ON posts(author, position)' WHERE name = 'post_keys'
     """,
 }
+FOUND_BY_QUICK_CHECK = (
+    "a renamed column",
+    "a renamed last column",
+    "an added column without a default",
+    "an index that lacks rows",
+)
 
 
 @pytest.mark.parametrize("flaw", FLAWS)
 def test_backups_restores_snapshots_and_starts_find_the_same_flaws(
-    backup: Path, machine: StateMachine, tmp_path: Path, flaw: str
+    backup: Path, machine: StateMachine, tmp_path: Path, has_page_checksums: bool, flaw: str
 ) -> None:
+    """With right page checksums, only a bug or an edit can cause such a flaw, so copies skip the full check."""
     backup_file.unseal(backup)
     index = backups.check(backup).applied_index
-    edit(backup, FLAWS[flaw])
+    run_script(backup, FLAWS[flaw])
     with closing(StateMachine.create(tmp_path / "other", CLUSTER)) as other:
         database = other.database()
     shutil.copy(backup, database)
-    with pytest.raises(Unreadable, match=f"^{database} is damaged.*back up another host"):
-        backups.make(tmp_path / "other", tmp_path / "new.db", 0, 0)
+    if has_page_checksums and flaw not in FOUND_BY_QUICK_CHECK:
+        backups.make(tmp_path / "other", sealed := tmp_path / "sealed.db", 0, 0)
+        assert sns_backup("--verify", sealed)[0] == 0
+    else:
+        with pytest.raises(Unreadable, match=f"^{database} is damaged.*back up another host"):
+            backups.make(tmp_path / "other", tmp_path / "new.db", 0, 0)
+        with pytest.raises(StateError, match=r"cannot use the received snapshot.* is damaged"):
+            stage(machine, backup, index)
+        backup_file.seal(sealed := Path(shutil.copy(backup, tmp_path / "sealed.db")))
+        with pytest.raises(Unreadable, match="--salvage"):
+            backups.check(sealed)
+    status, output = sns_backup("--verify", "--full", sealed)
+    assert (status, "--salvage" in output) == (1, True)
     with pytest.raises(Unreadable, match="--salvage"):
-        backups.prepare(tmp_path, backup, "new", 0)
-    with pytest.raises(StateError, match=r"cannot use the received snapshot.* is damaged"):
-        stage(machine, backup, index)
+        backups.prepare(tmp_path, backup, "new", 0)  # it has no SHA-256
     if flaw != "a renamed column":  # no master gets that far
         with closing(StateMachine.open(tmp_path / "other", CLUSTER)) as other, pytest.raises(Unreadable):
             other.check()
@@ -162,8 +186,8 @@ def test_backups_restores_snapshots_and_starts_find_the_same_flaws(
 
 def test_what_an_operator_or_a_later_release_has_added_is_no_flaw(backup: Path) -> None:
     backup_file.unseal(backup)
-    edit(backup, "CREATE TABLE notes(x); CREATE INDEX mine ON posts(text); ALTER TABLE meta ADD COLUMN mine TEXT")
-    edit(backup, LATER_SCHEMA)
+    run_script(backup, "CREATE TABLE notes(x); CREATE INDEX mine ON posts(text); ALTER TABLE meta ADD COLUMN mine TEXT")
+    run_script(backup, LATER_SCHEMA)
     assert backups.check(backup).posts == POSTS
     salvaged, losses = backups.salvage(backup, backup.with_name("salvaged.db"))
     assert (salvaged.posts, losses.incomplete_tables) == (POSTS, [])
@@ -234,15 +258,24 @@ def test_a_packed_backup_gets_the_advice_to_unpack_it(intact: bytes, backup: Pat
         assert (status, output.count("\n"), str(backup) in output, "unpack it" in output) == (1, 1, True, True)
 
 
-def test_an_edited_backup_is_salvaged_whole(backup: Path) -> None:
-    edit(backup, "DELETE FROM posts WHERE author = 'cyd'")
+@pytest.mark.parametrize("is_stock", [True, False], ids=["sqlite3", "apsw"])
+def test_an_edited_backup_is_salvaged_whole(backup: Path, has_page_checksums: bool, is_stock: bool) -> None:
+    with closing(sqlite3.connect(backup) if is_stock else connect(backup, read_only=False)) as database, database:
+        database.execute("DELETE FROM posts WHERE author = 'cyd'")
     assert "--salvage" in sns_backup("--verify", backup)[1]
     if os.geteuid() == 0:  # as with sudo in the operator's home
         os.chown(backup.parent, 1234, -1)
     status, output = sns_backup("--salvage", backup, salvaged := backup.with_name("salvaged.db"))
-    assert (status, json.loads(output)["incomplete_tables"]) == (0, [])
+    # The module sqlite3 has broken the checksum of the first page, on which all tables depend.
+    suspect = sorted(expected_tables()) if has_page_checksums and is_stock else []
+    assert (status, json.loads(output.splitlines()[-1])["incomplete_tables"]) == (0, suspect)
     with closing(sqlite3.connect(backup)) as old, closing(sqlite3.connect(salvaged)) as new:
-        assert sorted(new.iterdump()) == sorted(old.iterdump())
+        if suspect:
+            old.execute("INSERT INTO lost_entries SELECT applied_index, 0 FROM meta")
+        for table, columns in expected_tables().items():
+            names = ", ".join(name for name in columns if has_page_checksums or name != "has_checksums")
+            query = f"SELECT {names} FROM {table}"
+            assert sorted(new.execute(query)) == sorted(old.execute(query)), table
     assert (salvaged.stat().st_mode & 0o777, salvaged.stat().st_uid) == (0o600, backup.parent.stat().st_uid)
     restore_and_use(salvaged)
 

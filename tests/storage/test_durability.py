@@ -1,14 +1,15 @@
 """The state survives kills, power cuts and long queries. A foreign or damaged state is refused."""
 
 import shutil
-import sqlite3
 import subprocess
 import sys
 from pathlib import Path
 
+import apsw
 import pytest
 
 from tests.storage.applier import ENTRIES, long_log
+from tests.storage.edits import edit
 from tests.storage.logs import CLUSTER, Log, digest, lose_first_page
 from tinysns.storage import disk, state
 from tinysns.storage.lookups import Lookups
@@ -88,10 +89,9 @@ def test_the_write_ahead_log_does_not_grow_for_ever(
 def test_no_checkpoint_runs_on_a_fully_copied_write_ahead_log(
     machine: StateMachine, log: Log, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A commit at that moment could be lost (https://www.sqlite.org/wal.html#walresetbug)."""
     begun = list[str]()
-    machine._opened.checkpointer.set_trace_callback(
-        lambda statement: begun.append(statement) if "wal_checkpoint" in statement else None
+    machine._opened.checkpointer.trace_v2(
+        apsw.SQLITE_TRACE_STMT, lambda event: begun.append(event["sql"]) if "wal_checkpoint" in event["sql"] else None
     )
     assert machine.checkpoint() == 0
     assert begun == [], "whoever had the state open before may have copied it"
@@ -148,9 +148,7 @@ def test_a_state_of_another_cluster_is_refused(machine: StateMachine, tmp_path: 
 )
 def test_an_unknown_schema_is_refused(machine: StateMachine, tmp_path: Path, pragma: str, why: str) -> None:
     machine.close()
-    with sqlite3.connect(machine.database()) as database:
-        database.execute(f"PRAGMA {pragma}")
-    database.close()
+    edit(machine.database(), f"PRAGMA {pragma}")
     with pytest.raises(UnknownSchema, match=why):
         StateMachine.open(tmp_path / "state", CLUSTER)
 

@@ -1,6 +1,5 @@
 """The ledger looks users, tokens and follows up in the file. Its memory and its start do not grow with them."""
 
-import sqlite3
 import tracemalloc
 from contextlib import closing
 from pathlib import Path
@@ -9,12 +8,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.storage.edits import edit, remove_checksums
 from tests.storage.logs import CLUSTER, Log, entry
 from tests.storage.test_model import empty_state
 from tinysns.domain.writes import Command, Follow, Login, Outcome, Post, Register, Unfollow
 from tinysns.storage import facts
 from tinysns.storage.ledger import Changes, Ledger
-from tinysns.storage.schema import FOREVER
+from tinysns.storage.schema import FOREVER, connect
 from tinysns.storage.state import StateMachine
 
 NAMES, TOKENS = st.sampled_from(("ann", "bob")), st.sampled_from((b"", b"a" * 32))
@@ -43,7 +43,7 @@ def test_answers_do_not_depend_on_which_facts_are_in_memory(steps) -> None:
 def add_crowd(database: Path, first: int, count: int) -> None:
     """With the statements of release 0.2.0."""
     names = [f"user{number}" for number in range(first, first + count)]
-    with closing(sqlite3.connect(database)) as file, file:
+    with closing(connect(database, read_only=False)) as file, file:
         file.executemany("INSERT INTO users VALUES (?, 1)", zip(names))
         file.executemany(f"INSERT INTO follows VALUES (?, 'user0', 2, {FOREVER})", zip(names))
 
@@ -70,8 +70,8 @@ def test_memory_grows_neither_at_the_start_nor_with_use(
 
 def test_users_are_counted_across_an_upgrade_and_a_rollback(machine: StateMachine, tmp_path: Path) -> None:
     machine.close()
-    with closing(sqlite3.connect(machine.database())) as file:
-        file.executescript("DROP TRIGGER count_users; ALTER TABLE meta DROP COLUMN user_count")
+    remove_checksums(machine.database())
+    edit(machine.database(), "DROP TRIGGER count_users", "ALTER TABLE meta DROP COLUMN user_count")
     for turn in (1, 2):
         add_crowd(machine.database(), 10 * turn, 10)
         machine = StateMachine.open(tmp_path / "state", CLUSTER)

@@ -1,10 +1,9 @@
 """A process that locks the state is named in the error. Writes continue when it releases the lock."""
 
-import sqlite3
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from unittest import mock
@@ -12,6 +11,7 @@ from unittest import mock
 import pytest
 
 from tests.replication.cluster import running
+from tests.storage.edits import edit
 from tests.storage.logs import CLUSTER, Log
 from tests.waiting import until
 from tinysns.domain.writes import Login, Outcome
@@ -58,8 +58,7 @@ def test_the_holder_of_a_lock_that_blocks_a_migration_is_named(
     machine: StateMachine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tinysns.storage.database.connect", partial(connect, busy_seconds=0.05))
-    with closing(sqlite3.connect(machine.database())) as database:
-        database.execute("DROP TABLE accounts")
+    edit(machine.database(), "DROP TABLE accounts")
     machine.close()
     folder = machine.database().parents[1]
     with (

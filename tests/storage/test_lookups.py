@@ -1,12 +1,12 @@
 """Timelines from a cursor and lists are read at one position of the log."""
 
-import sqlite3
 import threading
 from pathlib import Path
 
 import pytest
 
 from tests.storage.logs import Log, entry
+from tests.storage.shell import read_with_sqlite3
 from tests.storage.steps import Steps
 from tinysns.domain.names import MAX_TEXT_BYTES
 from tinysns.domain.positions import end_of
@@ -271,9 +271,7 @@ def test_each_answer_is_one_view_while_entries_are_applied(users: Log, machine: 
 
 def test_the_file_can_be_read_with_the_shell_while_it_is_in_use(users: Log, machine: StateMachine) -> None:
     users.post("bob", "hello")
-    shell = sqlite3.connect(f"{machine.database().as_uri()}?mode=ro", uri=True)
-    assert shell.execute("SELECT author, text FROM posts").fetchall() == [("bob", "hello")]
-    shell.close()
+    assert read_with_sqlite3("SELECT author, text FROM posts", machine.database()) == [[["bob", "hello"]]]
 
 
 def test_all_queries_inside_a_view_see_the_same_state(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ from contextlib import ExitStack, closing
 import pytest
 
 from tests.storage import releases
-from tests.storage.edits import LATER_SCHEMA, edit, replace_in_page
+from tests.storage.edits import LATER_SCHEMA, edit, replace_in_page, run_script
 from tests.storage.logs import CLUSTER, Log, digest, entry, lose_first_page, stage
 from tinysns.domain import levels
 from tinysns.domain.comparison import MIN_SLICE_ROWS, Digest
@@ -67,10 +67,8 @@ def changed_by(change, database):
 def test_the_data_of_a_later_release_takes_every_write_and_compares_as_equal(database, tmp_path):
     for copy in ("later", "receiver"):
         shutil.copytree(tmp_path / "state", tmp_path / copy)
-    with closing(connect(database_in_force(tmp_path / "later"), read_only=False)) as connection:
-        connection.executescript(
-            LATER_SCHEMA + "".join(f"UPDATE {table} SET later = 7;" for table in expected_tables())
-        )
+    updates = (f"UPDATE {table} SET later = 7" for table in expected_tables())
+    run_script(database_in_force(tmp_path / "later"), LATER_SCHEMA + ";".join(updates))
     with ExitStack() as stack:
         plain, later, receiver = (
             stack.enter_context(closing(StateMachine.open(tmp_path / name, CLUSTER)))

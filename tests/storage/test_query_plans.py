@@ -5,25 +5,28 @@ If you add a statement to the storage package, make `_use_everything` run it. Th
 
 import re
 import shutil
-import sqlite3
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 from unittest import mock
 
+import apsw
 import pytest
 
-from tests.storage.edits import LATER_SCHEMA
+from tests.storage.edits import LATER_SCHEMA, remove_checksums, run_script
 from tests.storage.logs import CLUSTER, EXPIRY_TICKS, Log, entry, item_entry, lose_first_page, stage, ticks
 from tests.storage.plans import Statement, growing_steps, not_run, recording, statements_of_triggers
 from tinysns.domain import levels
 from tinysns.domain.writes import Command, Deletion, Login, Register
-from tinysns.storage import backup_file, backups, pages, parts
+from tinysns.storage import backup_file, backups, checksums, pages, parts, repairs
+from tinysns.storage.conversion import Conversion
+from tinysns.storage.damage import Unreadable
 from tinysns.storage.database import remove_write_ahead_log
 from tinysns.storage.entries import Item, LevelRise
+from tinysns.storage.layout import database_in_force
 from tinysns.storage.lookups import Lookups
-from tinysns.storage.schema import connect_empty
+from tinysns.storage.schema import connect, connect_empty
 from tinysns.storage.state import StateMachine
 
 READS_ALL = {  # function: why it may
@@ -31,6 +34,7 @@ READS_ALL = {  # function: why it may
     "schema.complete_schema": "it converts the state of an earlier release, once",
     "database._index_post_keys": "it converts the state of an earlier release, once",
     "integrity.check_integrity": "it checks a received snapshot, or a state after a failed read",
+    "conversion.copy": "it copies the state of an earlier release, once",
     "backup_file.read_summary": "it counts the users and posts of a backup",
     "backups.make": "a backup copies everything",
     "backups.check": "it checks and counts a whole backup",
@@ -46,6 +50,7 @@ READS_ALL = {  # function: why it may
 READS_A_RANGE = {  # (function, table): what limits the rows
     ("session_rows.read_used_indexes", "sessions"): "below level 6, the table has a limit",
     ("database.load_ledger", "ticks"): "it has the ticks of a day, and is read only when the state is opened",
+    ("repairs._last_tick", "ticks"): "max() reads only the last row",
     ("database.commit", "ticks"): "each new row removes one old row",
     ("session_rows.step", "sessions"): "the first statements find the end of a short range",
     ("session_rows.step", "older_sessions"): "the first statements find the end of a short range",
@@ -58,17 +63,19 @@ READS_A_RANGE = {  # (function, table): what limits the rows
 def _use_everything(folder: Path) -> None:
     with closing(StateMachine.create(folder / "state", CLUSTER)) as machine:
         path = machine.database()
-    with closing(sqlite3.connect(path)) as database:  # as in an earlier release
-        database.executescript("DROP TRIGGER count_users; ALTER TABLE sessions DROP owner; PRAGMA user_version = 2")
-        database.executescript("UPDATE meta SET level = 5")
-        database.execute("DROP INDEX post_keys")
+    remove_checksums(path)  # as in an earlier release
+    run_script(path, "DROP TRIGGER count_users; ALTER TABLE sessions DROP owner; PRAGMA user_version = 2")
+    run_script(path, "UPDATE meta SET level = 5; DROP INDEX post_keys")
     with mock.patch("shutil.disk_usage", return_value=mock.Mock(free=0)):  # it counts whether the index fits
         StateMachine.open(folder / "state", CLUSTER).close()
     with closing(StateMachine.open(folder / "state", CLUSTER)) as machine, closing(Lookups(machine)) as lookups:
         _write(machine)
         _read(lookups)
         _maintain(machine, folder)
-    remove_write_ahead_log(path, 1 << 40)
+        _convert(machine, folder)
+        snapshot = stage(machine, folder / "repair.db", machine.copy_to(folder / "repair.db"))
+    repairs.install(folder / "state", snapshot, "a flipped bit", "h2", keeps_file=False)
+    remove_write_ahead_log(database_in_force(folder / "state"), 1 << 40)
 
 
 def _apply(machine: StateMachine, item: Item) -> None:
@@ -132,6 +139,15 @@ def _maintain(machine: StateMachine, folder: Path) -> None:
     backups.prepare(folder, folder / "backup.db", "new", 0)
 
 
+def _convert(machine: StateMachine, folder: Path) -> None:
+    conversion = Conversion(machine, folder / "state", CLUSTER)
+    conversion.copy(0, lambda: None)
+    machine.install(conversion.finish())
+    machine.check()
+    with mock.patch.object(checksums, "is_verifying", return_value=False), pytest.raises(Unreadable):
+        Log(machine, session=3).login("ann")
+
+
 @pytest.fixture(scope="module")
 def statements(tmp_path_factory: pytest.TempPathFactory) -> list[Statement]:
     with recording() as recorded:
@@ -140,8 +156,8 @@ def statements(tmp_path_factory: pytest.TempPathFactory) -> list[Statement]:
 
 
 @pytest.fixture
-def database(machine: StateMachine) -> Iterator[sqlite3.Connection]:
-    with closing(sqlite3.connect(machine.database())) as opened:
+def database(machine: StateMachine) -> Iterator[apsw.Connection]:
+    with closing(connect(machine.database(), read_only=False)) as opened:
         yield opened
 
 
@@ -161,16 +177,16 @@ def test_no_statement_reads_a_whole_table_without_a_reason(statements: list[Stat
 
 
 def test_each_statement_means_the_same_with_the_columns_of_a_later_release(statements: list[Statement]) -> None:
-    def columns_read(database: sqlite3.Connection, sql: str) -> set[tuple[str, str]]:
+    def columns_read(database: apsw.Connection, sql: str) -> set[tuple[str, str]]:
         found = set()
-        database.set_authorizer(lambda _, table, column, *__: found.add((table, column)) or sqlite3.SQLITE_OK)
+        database.set_authorizer(lambda _, table, column, *__: found.add((table, column)) or apsw.SQLITE_OK)
         database.execute(f"EXPLAIN {sql}", [1] * sql.replace("'?'", "").count("?") or defaultdict(int))
         return found
 
     with closing(connect_empty()) as now, closing(connect_empty()) as later:
-        later.executescript(LATER_SCHEMA)
+        later.execute(LATER_SCHEMA)
         for database in (now, later):
-            database.create_function("are_answers", 1, bool)
+            database.create_scalar_function("are_answers", bool, 1)
         for sql in {one.sql for one in statements if re.match(r"\s*(SELECT|INSERT|UPDATE|DELETE)", one.sql)}:
             assert columns_read(later, sql) == columns_read(now, sql), sql
 
@@ -180,7 +196,7 @@ def test_each_exception_is_needed(statements: list[Statement]) -> None:
     assert used == {*READS_ALL, *READS_A_RANGE}
 
 
-def test_no_search_for_a_follow_reads_texts(statements: list[Statement], database: sqlite3.Connection) -> None:
+def test_no_search_for_a_follow_reads_texts(statements: list[Statement], database: apsw.Connection) -> None:
     """A search in the table reads the long texts that it passes, whoever has written them."""
     parameters = dict.fromkeys(("user", "low", "high", "limit"), 1)
     queries = {one.sql for one in statements if "author = follows.target" in one.sql}
@@ -200,7 +216,7 @@ def test_counting_all_users_reads_no_names(log: Log, lookups: Lookups) -> None:
     assert [one.sql for one in recorded if one.growing_steps] == []
 
 
-def test_no_trigger_reads_a_whole_table_except_a_planted_one(database: sqlite3.Connection) -> None:
+def test_no_trigger_reads_a_whole_table_except_a_planted_one(database: apsw.Connection) -> None:
     database.execute("CREATE TRIGGER bad AFTER INSERT ON users BEGIN DELETE FROM posts WHERE text = new.name; END")
     growing = [sql for sql in statements_of_triggers(database) if growing_steps(database, sql, [""] * sql.count("?"))]
     assert growing == [" DELETE FROM posts WHERE text = ?"]
@@ -216,5 +232,5 @@ def test_no_trigger_reads_a_whole_table_except_a_planted_one(database: sqlite3.C
         "SELECT 1 FROM users WHERE name = 'a' AND EXISTS (SELECT 1 FROM follows WHERE target = name)",
     ],
 )
-def test_a_planted_scan_is_found(database: sqlite3.Connection, sql: str) -> None:
+def test_a_planted_scan_is_found(database: apsw.Connection, sql: str) -> None:
     assert growing_steps(database, sql)

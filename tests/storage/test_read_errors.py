@@ -1,11 +1,11 @@
 """SQLite reports a failed read like damage. So each message names both causes, and the disk before any remedy."""
 
 import os
-import sqlite3
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
+import apsw
 import pytest
 
 from tests.storage.logs import CLUSTER, Log, lose_first_page, stage
@@ -38,7 +38,7 @@ def test_a_failed_read_of_a_query_names_the_disk(log: Log) -> None:
     reported: list[Exception] = []
     with (
         closing(Lookups(log.machine, reported.append)) as lookups,
-        suppress(sqlite3.Error),
+        suppress(apsw.Error),
         lookups.view(),
         failing_reads(log.machine.database()),
     ):

@@ -16,7 +16,7 @@ from tinysns.runtime import failed_starts
 from tinysns.storage import backups
 from tinysns.storage.layout import database_in_force
 from tinysns.storage.lookups import Lookups
-from tinysns.storage.schema import lacks_post_keys
+from tinysns.storage.schema import connect, lacks_post_keys
 from tinysns.storage.state import StateMachine
 
 
@@ -74,10 +74,10 @@ def test_a_state_of_an_earlier_release_keeps_or_gets_its_index_of_posts(release:
     for host, has_index in releases.details(release).post_keys.items():
         data = tmp_path / host / "data"
         copy = shutil.copytree(data / "state", tmp_path / host / "copy")  # SQLite would change the files
-        with closing(sqlite3.connect(database_in_force(copy))) as database:
+        with closing(connect(database_in_force(copy), read_only=True)) as database:
             assert lacks_post_keys(database) != has_index, host
         StateMachine.open(data / "state", json.loads((data / "cluster.json").read_text())["cluster_id"]).close()
-        with closing(sqlite3.connect(database_in_force(data / "state"))) as database:
+        with closing(connect(database_in_force(data / "state"), read_only=True)) as database:
             assert not lacks_post_keys(database), host
 
 

@@ -1,6 +1,5 @@
 """All members keep the same newest posts, however they divide the log into batches."""
 
-import sqlite3
 from contextlib import ExitStack, closing
 from pathlib import Path
 
@@ -14,7 +13,7 @@ from tinysns.domain.writes import Command, Login, Post
 from tinysns.storage.entries import Item, LevelRise
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.retention import Expiry, Retention
-from tinysns.storage.schema import read_retention
+from tinysns.storage.schema import connect, read_retention
 from tinysns.storage.state import StateMachine
 
 AUTHORS = ("ann", "bob", "cid")
@@ -42,7 +41,7 @@ def seen(machine: StateMachine) -> list[str]:
 
 
 def rows(machine: StateMachine) -> int:
-    database = sqlite3.connect(machine.database())
+    database = connect(machine.database(), read_only=True)
     try:
         return int(database.execute("SELECT count(*) FROM posts").fetchone()[0])
     finally:
@@ -50,7 +49,7 @@ def rows(machine: StateMachine) -> int:
 
 
 def mark_position(machine: StateMachine) -> int:
-    with closing(sqlite3.connect(machine.database())) as database:
+    with closing(connect(machine.database(), read_only=True)) as database:
         return Retention(*read_retention(database)).mark_position
 
 

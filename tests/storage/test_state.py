@@ -1,10 +1,10 @@
 """Writes and sessions follow the rules of domain/writes.py in the real database."""
 
-import sqlite3
 from contextlib import closing
 from functools import partial
 from pathlib import Path
 
+import apsw
 import pytest
 
 from tests.storage.logs import CLUSTER, Log, digest, entry, outcomes, post
@@ -199,10 +199,10 @@ def test_after_a_failed_write_nothing_more_is_applied(machine: StateMachine, by_
     write = partial(machine.apply, [entry(2, post(5, 2, "ann", "x"))], 2)
     if by_a_query:
         write(commit=False)
-    with pytest.raises(sqlite3.Error, match="full") as first:
+    with pytest.raises(apsw.Error, match="full") as first:
         digest(machine) if by_a_query else write()
     broken.execute("DROP TRIGGER full_disk")
-    with pytest.raises(sqlite3.Error) as later:
+    with pytest.raises(apsw.Error) as later:
         machine.apply([entry(3, post(5, 3, "ann", "x"))], 3)
     assert later.value is first.value, "a full disk must not be reported as damage"
     assert index_in_file(machine) == 1
