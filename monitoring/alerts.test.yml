@@ -65,6 +65,23 @@ tests:
           - exp_labels: {severity: critical, table: users}
             exp_annotations: {summary: 'Masters differ in the table users, and no majority agrees; run sns status'}
 
+  - name: A master repairs its corrupt database, and later the operator acknowledges that
+    interval: 1m
+    input_series:
+      - {series: 'tinysns_master_recent_repairs{instance="h1"}', values: '0x4'}
+      - {series: 'tinysns_master_recent_repairs{instance="h2"}', values: '0 1x2 0'}
+    alert_rule_test:
+      - {eval_time: 55s, alertname: TinySNSDataCorrupt, exp_alerts: []}
+      - eval_time: 1m
+        alertname: TinySNSDataCorrupt
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: h2}
+            exp_annotations:
+              summary: >-
+                The database of h2 was corrupt, and is rebuilt from another master; check that host's
+                disk with sudo dmesg, and see 'Corrupt files' in docs/operations.md
+      - {eval_time: 4m, alertname: TinySNSDataCorrupt, exp_alerts: []}
+
   - name: Reads queue on two masters, and later writes do, which also delay the reads
     interval: 5s
     input_series:

@@ -49,6 +49,14 @@ groups:
         annotations:
           summary: Masters differ in the table {{ $labels.table }}, and no majority agrees; run sns status
 
+      - alert: TinySNSDataCorrupt
+        expr: tinysns_master_recent_repairs > 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The database of {{ $labels.instance }} was corrupt, and is rebuilt from another master; check that host's
+            disk with sudo dmesg, and see 'Corrupt files' in docs/operations.md
+
       - alert: TinySNSPostsRefused
         expr: max(tinysns_master_refusing_posts) == 1
         for: 15s
