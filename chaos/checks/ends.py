@@ -33,7 +33,7 @@ def crashes(record: RunRecord) -> tuple[Crash, ...]:
     """Return the crashes of a run, in order of time."""
     found, counts = [], Counter[tuple[int, str, str]]()  # the ends of each process during each fault
     for end, reports in _with_reports(record):
-        if (cause := _cause(record, end)) is None:
+        if (cause := cause_of(record, end)) is None:
             found.append(Crash(_without_fault(record, end), _last_lines(record, end, reports)))
             continue
         own = [report for report in reports if report.at_ns >= cause.began_ns]  # an older one can arrive late
@@ -43,6 +43,10 @@ def crashes(record: RunRecord) -> tuple[Crash, ...]:
         if times > allowed:
             sentence = f"{_name(end)} and its successors ended {counted(times, 'time')} in window {cause.window}"
             sentence += f", but {cause.label} explains only {allowed}"
+            found.append(Crash(sentence, _last_lines(record, end, own)))
+        elif how := _unexpected_exit(cause, own):
+            sentence = f"{_name(end)} ended in window {cause.window} ({how}), but {cause.label} explains only"
+            sentence += f" exit status {kind_of(cause.kind).exit_status}"
             found.append(Crash(sentence, _last_lines(record, end, own)))
     return tuple(found)
 
@@ -59,12 +63,20 @@ def _with_reports(record: RunRecord) -> Iterator[tuple[ProcessEnd, list[JournalE
         yield end, [entry for entry in left if entry.at_ns <= end.noticed_ns]
 
 
-def _cause(record: RunRecord, end: ProcessEnd) -> FaultRecord | None:
+def cause_of(record: RunRecord, end: ProcessEnd) -> FaultRecord | None:
     """Return the fault that may have caused an end. Only the last one can, because each begins in a healthy cluster."""
     fault = next((one for one in reversed(record.faults) if 0 < one.began_ns <= end.noticed_ns), None)
     if fault is None or 0 < fault.recovered_ns < end.noticed_ns:
         return None
     return fault if fault.reaches(kind_of(fault.kind).ends, end.host, end.noun) else None
+
+
+def _unexpected_exit(cause: FaultRecord, reports: Sequence[JournalEntry]) -> str:
+    """Return "", or how a process has ended against the fault's exit status. That of an adopted master is unknown."""
+    if (expected := kind_of(cause.kind).exit_status) is None:
+        return ""
+    ended = (report.event for report in reports if isinstance(report.event, Ended))
+    return next((event.how for event in ended if event.signal or event.status not in (None, expected)), "")
 
 
 def _pids(end: ProcessEnd, reports: Sequence[JournalEntry]) -> set[int]:

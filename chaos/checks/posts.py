@@ -27,8 +27,9 @@ def check_posts(record: RunRecord, seen: Histories) -> CheckedPosts:
     writers = (*seen.writers, *seen.probes, *map(as_writer, seen.courses))
     authors = {writer.author for writer in writers}
     crowd_authors = {writer.author for writer in seen.crowd_authors}
+    receivers = (*seen.receivers, *seen.old_reads)
     timelines = [
-        *(Timeline(receiver, receiver.follows or authors, found) for receiver in seen.receivers),
+        *(Timeline(receiver, receiver.follows or authors, found) for receiver in receivers),
         *(Timeline(client, crowd_authors, found) for part in seen.crowd for client in different_clients(part)),
         *(MixerTimeline(mixer, history, of_mixers) for mixer in seen.mixers for history in mixer.timelines),
     ]
@@ -39,6 +40,9 @@ def check_posts(record: RunRecord, seen: Histories) -> CheckedPosts:
         if any(one.head or one.reached >= post.position for one in whole):  # after their ends, the merge has gaps
             course.expect(post)
     course.finish(seen.has_full_read)
+    for writer in seen.writers:
+        for master, text in writer.wrong_texts:
+            found.add(Wrong.INVENTED, text, f"{master} returned it in a page of {writer.author}, who did not write it")
     return CheckedPosts(merge.finish(seen.has_full_read), of_mixers.of(*Wrong), of_stopped.of(*Wrong))
 
 

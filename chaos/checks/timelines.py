@@ -6,6 +6,7 @@ A timeline must equal a contiguous part of the stored posts of its authors. Each
     follower        with the first post              the last acknowledged post
     of the crowd    with the first post              the last acknowledged post
     full read       with the first post              the last post that was acknowledged or delivered
+    old read        with the first post              no post, because its master may exit
     mixer           at each follow (follows.py)      the next unfollow
     course client   with a backlog                   the last post, unless a fault of its router disconnected it
 """

@@ -1,7 +1,8 @@
 """Gives a run one of four verdicts, with its reasons.
 
     fail        a guarantee was broken: a post was lost, duplicated or out of order, a follow was wrong, a read was
-                stale, masters disagree, a target did not recover, or a process ended without a fault
+                stale, masters disagree, a target did not recover, or a process ended or reported corruption without
+                a fault
     too slow    no guarantee was broken, but clients waited longer than the budget for this kind of fault allows
     no verdict  nothing was wrong, but the run did not test everything (coverage.py)
     pass        everything was tested, and nothing was wrong
@@ -21,6 +22,7 @@ from chaos.checks.delivery import Delivered
 from chaos.checks.ends import Crash, crashes
 from chaos.checks.follows import check_follows
 from chaos.checks.posts import check_posts, stale_pages
+from chaos.checks.repairs import false_alarms, unrepaired
 from chaos.checks.timelines import Finding
 from chaos.measures.budgets import Budget, judge_budgets
 from chaos.measures.costs import CheckedFault, Waits, measure
@@ -54,6 +56,7 @@ class Verdict:
     between_faults: tuple[Waits, ...]
     stopped_followers: tuple[str, ...]  # a sentence for each of their first wrong posts
     crashes: tuple[Crash, ...]
+    unrepaired: tuple[str, ...]  # a sentence for each master that came back without the repair that its fault needs
     budgets: tuple[Budget, ...]
 
 
@@ -64,11 +67,12 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
     course = check_course(record, seen, delivered.unstored)
     follows = check_follows(seen.mixers) + timelines.of_mixers
     stale = stale_pages(seen.writers)
-    leaders, states = tuple(two_leaders(record.leaders)), (*different_states(record.digests), *alarms(record.journal))
+    leaders = tuple(two_leaders(record.leaders))
+    states = (*different_states(record.digests), *alarms(record.journal), *false_alarms(record))
     posts = by_window(record, (write.answered_ns for write in seen.acknowledged))
     faults, between = measure(plan, record, seen, posts)
     stopped = tuple(map(str, timelines.of_stopped_followers[:3]))
-    crashed = crashes(record)
+    crashed, not_repaired = crashes(record), unrepaired(record)
     failures = (
         *_wrong_posts(delivered, course),
         *(f"{counted(len(follows), 'follow is', 'follows are')} wrong, the first is {first}" for first in follows[:1]),
@@ -77,6 +81,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
         *leaders,
         *states,
         *_not_recovered(record),
+        *not_repaired,
         *(crash.sentence for crash in crashed),
     )
     waits_ms = {checked.fault.window: checked.waits.longest_ms.get(Client.WRITES, 0) for checked in faults}
@@ -97,6 +102,7 @@ def check_run(plan: Plan, record: RunRecord, seen: Histories) -> Verdict:
         between_faults=between,
         stopped_followers=stopped,
         crashes=crashed,
+        unrepaired=not_repaired,
         budgets=budgets,
     )
 

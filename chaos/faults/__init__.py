@@ -4,6 +4,7 @@ from collections.abc import Callable
 
 from chaos.faults.base import BaseFault, CannotInject, Injection, Unfinished, Victim
 from chaos.faults.clock import Clock, ClockBehind, ClockDrift
+from chaos.faults.corrupt import Corrupt
 from chaos.faults.data_disk import DiskFull, DiskSlow, DisksSlow, DiskStall, Inodes
 from chaos.faults.link import LinkDown
 from chaos.faults.memory import Memory
@@ -26,7 +27,7 @@ __all__ = ["FAULTS", "BaseFault", "CannotInject", "Injection", "ProcessIdentity"
 
 _OF_HOSTS: tuple[Callable[[Target], BaseFault], ...] = (
     *(LinkDown, Partition, Split, DropIncoming, DropOutgoing, Partial, Clients, Loss, Delay, Throttle),
-    *(DiskFull, Inodes, DiskStall, DiskSlow),
+    *(DiskFull, Inodes, DiskStall, DiskSlow, Corrupt),
     *(Memory, Power, Clock, ClockBehind, ClockDrift),
 )
 _ALL: tuple[BaseFault, ...] = (

@@ -31,6 +31,7 @@ class Victim:
     apart_from: tuple[str, ...] = ()  # hosts that the fault separates it from; empty: all others
     together_with: tuple[str, ...] = ()  # more hosts that get the fault
     pids: Mapping[str, tuple[int, int]] = field(default_factory=dict)  # of master and slave by host, for `minority`
+    seed: float = 0.0  # for the random choices of the fault itself
 
 
 def pick(several: Sequence[_One], choice: float) -> _One:
@@ -66,6 +67,7 @@ class BaseFault(ABC):
     also_affects: ClassVar[tuple[Target, ...]] = ()  # the hosts of all processes with these roles
     needs_standbys: ClassVar[bool] = False  # also if its target is the leader
     checks_writes: ClassVar[bool] = False  # the runner undoes it only after the cluster has committed a write
+    reads_old_posts: ClassVar[bool] = False  # the runner reads them from the target right after the injection
 
     @property
     def description(self) -> str:
@@ -116,6 +118,9 @@ class BaseFault(ABC):
         if self.target is Target.LEADER and after.term <= was.term:
             return f"the cluster is not in a higher term than {was.term}"
         return cluster.obstacles()
+
+    def clean_up(self, remotes: Remotes, victim: Victim) -> None:  # noqa: B027  # most faults leave nothing
+        """Remove what the recovery has left on the host. May be called again. Raises RemoteError."""
 
     def after(self, cluster: ClusterView, victim: Victim) -> ProcessIdentity:
         """Return the process that has the target's place after the fault, for the proof."""

@@ -73,6 +73,7 @@ class WriterHistory:
     ended: bool
     reads_pages: bool = False  # also if no master has returned one
     pages: Collection[PageRead] = ()
+    wrong_texts: Collection[tuple[str, str]] = ()  # (master, text) of each post in a page that it cannot have written
 
     @cached_property
     def acknowledged(self) -> Collection[Write]:
@@ -228,6 +229,7 @@ class Histories:
     crowd: tuple[CrowdHistory, ...] = ()
     crowd_authors: tuple[WriterHistory, ...] = ()  # one, if the run has a crowd
     probes: tuple[WriterHistory, ...] = ()  # one, if the run has a probe
+    old_reads: tuple[ReceiverHistory, ...] = ()  # of a master with a corrupt database; each may stop at any post
 
     @property
     def crowd_size(self) -> int:
@@ -296,6 +298,9 @@ def read_writer(path: Path) -> WriterHistory:
     def pages() -> Iterator[PageRead]:
         return (PageRead(line.master, line.number, line.text) for line in file.read("page"))
 
+    def wrong_texts() -> Iterator[tuple[str, str]]:
+        return ((line.master, line.text) for line in file.read("wrong text"))
+
     return WriterHistory(
         name=path.stem,
         author=writer.author,
@@ -303,6 +308,7 @@ def read_writer(path: Path) -> WriterHistory:
         ended=bool(file.counts["end"]),
         reads_pages=bool(file.counts["reads pages"]),
         pages=Stream(pages, file.counts["page"]),
+        wrong_texts=Stream(wrong_texts, file.counts["wrong text"]),
     )
 
 
@@ -464,4 +470,5 @@ def read_histories(folder: Path) -> Histories:
         crowd=tuple(map(read_crowd, history_files(folder, "crowd", "readers"))),  # stored runs can have either name
         crowd_authors=tuple(map(read_writer, history_files(folder, "author"))),
         probes=tuple(map(read_writer, history_files(folder, "probe"))),
+        old_reads=tuple(replace(read_receiver(path), ended=False) for path in history_files(folder, "old")),
     )

@@ -7,6 +7,8 @@ import math
 from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 
+from tinysns.runtime.tasks import EXIT_CRASH
+
 
 class Target(StrEnum):
     """The role of a process. For faults of a whole host, it selects the host."""
@@ -77,6 +79,8 @@ class Kind:
     disconnects: Reach = Reach.NONE  # course clients may lose their connections to these processes
     ends: Reach = Reach.NONE  # these processes may end, until the cluster has recovered
     max_ends: float = 1  # of each of them
+    exit_status: int | None = None  # with which they must end; None: any, or a signal
+    needs_repair: bool = False  # the target must repair its database once. No other fault explains a repair
 
 
 _KINDS = {
@@ -122,6 +126,12 @@ _KINDS = {
     "inodes": Kind("The data disk has no free inodes. It still has free space.", ends=Reach.TARGET, max_ends=math.inf),
     "disk-stall": Kind("Data disk writes and fsyncs hang."),
     "disk-slow": Kind("Data disk writes and fsyncs take up to 400 ms."),
+    "corrupt": Kind(
+        "Bits flip in the master's database. It must serve none of them, and repair itself.",
+        ends=Reach.TARGET,
+        exit_status=EXIT_CRASH,
+        needs_repair=True,
+    ),
     "memory": Kind(
         "The slave and master run out of memory. Swap is disabled, so the kernel kills one.",
         disconnects=Reach.UNIT,

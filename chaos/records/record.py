@@ -106,6 +106,7 @@ class ProcessEnd:
     noticed_ns: int  # when its successor first answered, or when the runner stopped waiting for one
     times: int = 1  # more if the incarnation of a master shows that successors have ended as well
     is_replaced: bool = True
+    repairs: int = 0  # of a master's database, before its successor answered
 
 
 @dataclass(frozen=True, slots=True)

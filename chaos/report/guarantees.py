@@ -80,7 +80,7 @@ def checks(run: Run) -> list[Check]:
             "what is hit comes back, and takes nothing along",
             "every target recovers, and no other process fails",
             f"{_count(recovered, 'fault')}, {watched}" if recovered and record.watched else "",
-            _first_few((*problems, *crashes), 10),
+            _first_few((*problems, *verdict.unrepaired, *crashes), 10),
             "an injected fault, and a record of all processes until the end, which runs before 0.6.0 lack",
         ),
         Check(

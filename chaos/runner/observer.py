@@ -17,6 +17,7 @@ class Observer:
         self._leaders: set[tuple[int, int]] = set()
         self._hosts: dict[int, str] = {}  # by node
         self._processes: dict[tuple[Target, str], ProcessIdentity] = {}  # the last that answered, by role and host
+        self._repairs: dict[str, int] = {}  # the recent repairs that each master last reported, by host
         self.silent: list[tuple[Target, str]] = []  # those that the last status lacks
         self._aside: list[str] = []  # in the last status
         self.targets: set[str] = set()  # hosts whose masters served before their fault, until they have recovered
@@ -51,6 +52,7 @@ class Observer:
         self._recorder.write("watched", processes=len(self._processes))
 
     def _record_ends(self, cluster: ClusterView) -> None:
+        reported = {master.name: master.recent_repairs for master in cluster.masters if master.pid}
         for target in _PROCESSES:
             states = cluster.masters if target.is_master else cluster.with_role(target)
             for host in (state.name for state in states if state.pid):
@@ -58,8 +60,12 @@ class Observer:
                 was = self._processes.get((target, host), now)
                 self._processes[target, host] = now
                 if not now.is_same(was):
-                    times = max(1, now.incarnation - was.incarnation)
-                    self._recorder.write("ended", noun=target.noun, host=host, pid=was.pid, times=times)
+                    repairs = max(0, reported[host] - self._repairs[host]) if target.is_master else 0
+                    times = max(1, now.incarnation - was.incarnation - repairs)  # a repair takes an incarnation
+                    self._recorder.write(
+                        "ended", noun=target.noun, host=host, pid=was.pid, times=times, repairs=repairs
+                    )
+        self._repairs |= reported
 
     def _record_leaders(self, cluster: ClusterView) -> None:
         """Write each new pair of term and leader that the masters report."""

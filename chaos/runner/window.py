@@ -159,9 +159,9 @@ class FaultWindow:
         except NotYet as e:
             return replace(record, problem=str(e))
         self.observer.aim_at(())
-        return replace(
-            record, recovered_ns=time.monotonic_ns(), after=fault.after(cluster, victim), waited_for=waited_for
-        )
+        recovered_ns = time.monotonic_ns()
+        self._undo(fault, lambda: fault.clean_up(self.remotes, victim))
+        return replace(record, recovered_ns=recovered_ns, after=fault.after(cluster, victim), waited_for=waited_for)
 
     def _inject_and_undo(self, fault: BaseFault, victim: Victim, clock: HostClock, control: Injection) -> FaultRecord:
         """Inject the fault, let it last, and undo it even if something fails in between."""
@@ -175,11 +175,13 @@ class FaultWindow:
             record = replace(record, time_of_day=clock.time_of_day(signal_ns))
             self.recorder.fault(record)
             self.traffic.post_to_crowd()
+            if fault.reads_old_posts:
+                self.traffic.read_old_posts(self.number, self.remotes.inventory.host(victim.host).master)
             self.watch.sleep(seconds)
             if fault.checks_writes:
                 record = replace(record, problem=self._no_writes())
         finally:
-            evidence = self._revert(fault, victim) if fault.lasts else ""
+            evidence = self._undo(fault, lambda: fault.revert(self.remotes, victim)) if fault.lasts else ""
         if not fault.lasts:
             return record
         return replace(record, healed_ns=time.monotonic_ns(), evidence=evidence or record.evidence)
@@ -216,10 +218,10 @@ class FaultWindow:
             evidence=injection.evidence,
         )
 
-    def _revert(self, fault: BaseFault, victim: Victim) -> str:
-        """Undo the fault, and return the host's evidence. If that fails, record it, but do not blame the service."""
+    def _undo(self, fault: BaseFault, attempt: Callable[[], str | None]) -> str:
+        """Return the host's evidence from `attempt`. If it keeps failing, record that, but do not blame the service."""
         try:
-            return retry(lambda: fault.revert(self.remotes, victim), _UNDO_SECONDS, RemoteError)
+            return retry(attempt, _UNDO_SECONDS, RemoteError) or ""
         except NotYet as e:
             sentence = f"window {self.number}: the runner could not undo the fault {fault.kind} {e}"
             try:

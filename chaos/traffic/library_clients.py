@@ -10,7 +10,7 @@ from pathlib import Path
 
 import grpc
 
-from chaos.records.history import READ_PAUSE_NS, Result, text_of
+from chaos.records.history import READ_PAUSE_NS, Result, number_of, text_of
 from chaos.records.lines import Recorder
 from chaos.records.load import Pace
 from chaos.traffic.recorded_client import SILENT_SECONDS, RecordedClient, cancel
@@ -26,6 +26,7 @@ _REREAD_LIMITS = Limits(deadline_seconds=120.0)  # after an hour of follows and 
 _IN_FLIGHT = 64  # most writes of a session; at this limit, a writer waits
 _POLL_SECONDS = 1.0  # interval at which a blocked writer checks whether it must stop
 READ_SECONDS = 2.0  # of a list or a page
+_OLD_POSTS_LIMITS = Limits(deadline_seconds=READ_SECONDS)  # their master is expected to exit
 _PAGE_EVERY_SECONDS = 0.2
 _PAGE_POSTS = 100  # about 10 KB. The fault `throttle` delays such a page, even at the lightest load
 _STATUS_SECONDS = 10.0
@@ -133,6 +134,9 @@ class PacedWriter(LibraryUser):
                 page = await calls.post_page(channel)(request, timeout=READ_SECONDS)
                 for post in page.posts[:1]:  # a retention limit can leave none
                     self.record("page", master=master, n=acknowledged, x=post.text)
+                for post in page.posts:
+                    if post.text != text_of(self.run, self.user, number_of(post.text)):
+                        self.record("wrong text", master=master, x=post.text)
             await self.pause(_PAGE_EVERY_SECONDS)
 
 
@@ -217,19 +221,26 @@ def reread(history: Path, routers: Sequence[str], user: str, master: str, author
 
     An empty `master` means any.
     """
-    problem = complete(_reread(history, routers, user, master, authors))
+    problem = complete(_reread(history, routers, user, master, authors, _REREAD_LIMITS))
     source = f"the master {master}" if master else "any master"
     return f"{history.stem} could not read {source}: {problem}" if problem else ""
 
 
-async def _reread(history: Path, routers: Sequence[str], user: str, master: str, authors: Sequence[str]) -> str:
+def read_old_posts(history: Path, routers: Sequence[str], user: str, master: str, authors: Sequence[str]) -> None:
+    """Record the posts that `master` shows to a new client of `user`, without waiting for a master that fails."""
+    complete(_reread(history, routers, user, master, authors, _OLD_POSTS_LIMITS))
+
+
+async def _reread(
+    history: Path, routers: Sequence[str], user: str, master: str, authors: Sequence[str], limits: Limits
+) -> str:
     problem = ""
     with contextlib.closing(Recorder(history)) as recorder:
         recorder.write("reread", user=user, master=master)
         recorder.write("follow", follows=" ".join(authors))
         recorder.write("retention", n=await _retention_posts(master) if master else 0)
         try:
-            async with Client(routers, limits=_REREAD_LIMITS) as client:
+            async with Client(routers, limits=limits) as client:
                 async for batch in history_batches(client, user, only=(master,) if master else ()):
                     for post in batch:
                         recorder.write("got", p=post.position, a=post.author, x=post.text)

@@ -21,7 +21,7 @@ from chaos.traffic.course_chain import CourseChain
 from chaos.traffic.course_clients import StoppedFollower
 from chaos.traffic.crowd import Crowd, CrowdAuthor
 from chaos.traffic.launcher import ClientProcess, Launcher, call_all, problems_of
-from chaos.traffic.library_clients import LiveFollower, PacedWriter, Visitor, reread
+from chaos.traffic.library_clients import LiveFollower, PacedWriter, Visitor, read_old_posts, reread
 from chaos.traffic.mixers import Mixers
 from chaos.traffic.probe import Probe
 from chaos.traffic.recorded_client import RecordedClient
@@ -109,6 +109,10 @@ class Traffic:
     def reread(self, host: str, master: str) -> str:
         """Read the whole timeline of the first follower from the master of a host. Return "", or why that failed."""
         return reread(self.history(f"reread-{host}"), self.routers, self._followers[0].user, master, self._authors)
+
+    def read_old_posts(self, window: int, master: str) -> None:
+        """Read the timeline of the first follower from one master, from its start until that master fails."""
+        read_old_posts(self.history(f"old-{window}"), self.routers, self._followers[0].user, master, self._authors)
 
     def history(self, name: str) -> Path:
         return self._launcher.history(name)

@@ -38,6 +38,7 @@ def cluster(leader: int = 2, term: int = 5, readers: int = 0) -> ClusterView:
             node=n,
             pid=100 + n,
             incarnation=7,
+            has_checksums=True,
             serving=True,
             role="leader" if n == leader else "follower",
             leader=leader,

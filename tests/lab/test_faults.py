@@ -26,7 +26,8 @@ UNDO_SECONDS = 600
 # Everything that lasting faults change on a host.
 HOST_STATE = f"""
 nft list ruleset; tc qdisc show; ip route; ip xfrm policy
-ls -A {DATA}; ls /run/sns-chaos 2>/dev/null | grep -vx -e lock -e pid -e runner || true
+ls -A {DATA}; find {DATA} -name corrupt -o -name '.sns-chaos-*' 2>/dev/null || true
+ls /run/sns-chaos 2>/dev/null | grep -vx -e lock -e pid -e runner || true
 systemctl list-units --plain --no-legend --state=active 'sns-chaos-*'
 od -An /var/lib/lab-clock
 group=$(systemctl show -P ControlGroup {SLAVE})
@@ -83,6 +84,7 @@ def inject_and_undo(service: Service, remotes: Remotes, kind: str) -> None:
     finally:
         fault.revert(remotes, victim)
     service.until(lambda seen: not fault.missing(view(seen), victim), f"the cluster recovers from {kind}")
+    fault.clean_up(remotes, victim)
     assert state_of(remotes, victim) == before
 
 

@@ -33,6 +33,7 @@ def is_crash(fault: FaultRecord, *ends: ProcessEnd) -> bool:
         ("restart:router", {"router"}),
         ("memory:reader", {"master", "slave"}),
         ("disk-full:standby", {"master"}),
+        ("corrupt:reader", {"master"}),
         ("disk-slow:standby", set()),
         ("link:leader", set()),
         ("clock:leader", set()),

@@ -27,18 +27,21 @@ def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: 
         monkeypatch.setenv("MPLCONFIGDIR", str(playground.folder))
         output = playground.folder / "reports"
         faults = "kill:leader,pause:reader,restart:router,minority:leader,partition:leader,split:leader"
+        faults += ",corrupt:leader"
         load = "--writers 1 --followers 1 --crowd 5"
-        run = f"sns-chaos run --local --faults {faults} --windows 6 --window-seconds 2 {load} -o {output}"
+        run = f"sns-chaos run --local --faults {faults} --windows 7 --window-seconds 2 {load} -o {output}"
         printed = playground.type(f"{run} 2>&1; echo exit status $?")
         report = json.loads((output / "latest/report.json").read_text())
         page = (output / "latest/report.html").read_text()
+        assert not list(playground.folder.glob("h*/data/state/corrupt"))
+        assert len(list(output.glob("latest/history/old-*.jsonl"))) == 1
     assert "sns-chaos run --local --plan " in page
-    assert page.count("<time>") == 6
+    assert page.count("<time>") == 7
     assert all("Ansible and SSH were not used" in text for text in (printed, page))
     assert report["verdict"] == "pass", printed
     by_kind = {fault["kind"]: fault for fault in report["faults"]}
-    kinds = ("kill", "pause", "restart", "minority", "partition", "split")
-    assert [by_kind[kind]["problem"] for kind in kinds] == [""] * 6
+    kinds = ("kill", "pause", "restart", "minority", "partition", "split", "corrupt")
+    assert [by_kind[kind]["problem"] for kind in kinds] == [""] * 7
     assert all("connections stopped" in by_kind[kind]["evidence"] for kind in ("partition", "split"))
     assert all(fault["longest_wait_ms"]["course"] for fault in report["faults"])
     assert all(fault["longest_wait_ms"]["writes"] and fault["sham_ms"]["course"] for fault in report["faults"])

@@ -43,6 +43,14 @@ def test_the_incarnation_counts_the_masters_that_ended_unseen(tmp_path: Path) ->
     assert ends(record) == [("master", "h2", 102, 3, True)]
 
 
+def test_the_incarnation_of_a_repair_is_no_end_and_each_repair_counts_once(tmp_path: Path) -> None:
+    repaired = changed(cluster(), "masters", "h2", pid=900, incarnation=9, recent_repairs=1)
+    silent = changed(cluster(), "masters", "h2", pid=0)
+    killed = changed(repaired, "masters", "h2", pid=901, incarnation=11)
+    record = observed(tmp_path, cluster(), silent, repaired, silent, killed)
+    assert [(end.pid, end.times, end.repairs) for end in record.ends] == [(102, 1, 1), (900, 2, 0)]
+
+
 def test_a_process_that_stays_silent_has_ended_only_if_its_host_answers(tmp_path: Path) -> None:
     last = cluster()
     for processes, host in (("masters", "h2"), ("masters", "h3"), ("slaves", "h3")):
