@@ -6,7 +6,7 @@ from tinysns.domain import comparison
 from tinysns.domain.comparison import Digest, Verdict, judge, next_slice_rows
 
 
-def verdict(of_voters, of_replicas="", known_wrong=()):
+def verdict(of_voters, of_replicas="", known_wrong=(), sources=None):
     """A dash is a member that has not responded, and "!" one that cannot read its rows."""
     letters = dict(enumerate(of_voters + of_replicas, start=1))
     digests = {
@@ -14,7 +14,7 @@ def verdict(of_voters, of_replicas="", known_wrong=()):
         for node, letter in letters.items()
         if letter != "-"
     }
-    return judge(["posts"], digests, range(1, len(of_voters) + 1), known_wrong)
+    return judge(["posts"], digests, range(1, len(of_voters) + 1), known_wrong, sources or {})
 
 
 @pytest.mark.parametrize(
@@ -64,10 +64,38 @@ def test_a_member_that_is_known_to_be_wrong_starts_no_dispute():
     assert verdict("aabb", known_wrong=[3]).disputed == "posts"
 
 
+@pytest.mark.parametrize(
+    ("of_voters", "of_replicas", "sources", "wrong"),
+    [
+        ("baa", "", {3: [2]}, []),
+        ("baa", "", {2: [9], 3: [9]}, []),  # both are copies of a former member
+        ("baa", "", {2: [4, 1], 3: [1]}, []),
+        ("a", "ab", {2: [1]}, []),
+        ("aba", "", {3: [2]}, [2]),
+        ("aab", "", {3: [2]}, [3]),
+        ("baaa", "", {4: [2]}, [1]),
+        ("baaa", "", {3: [2], 4: [3, 2]}, []),
+        ("baa", "a", {3: [2]}, []),  # a replica has no vote
+        ("bbaaa", "", {5: [4]}, []),
+    ],
+)
+def test_a_copy_and_its_source_are_one_witness(of_voters, of_replicas, sources, wrong):
+    found = verdict(of_voters, of_replicas, sources=sources)
+    assert ([*found.wrong], found.disputed) == (wrong, "" if wrong else "posts")
+
+
+@pytest.mark.parametrize(
+    ("of_voters", "is_confirmed"), [("-aa", False), ("aaa", True), ("-aaa", False), ("aa-a", True)]
+)
+def test_copies_that_agree_confirm_nothing_while_another_voter_is_absent(of_voters, is_confirmed):
+    sources = {2: [3], 4: [3]}
+    assert verdict(of_voters, sources=sources) == Verdict({"posts": "a"}, is_undecided=not is_confirmed)
+
+
 def test_a_part_that_members_leave_out_is_compared_among_the_others():
     same, other = Digest(b"a", ""), Digest(b"b", "")
     digests = {1: {"index": same, "posts": same}, 2: {"posts": same}, 3: {"posts": other}}
-    assert judge(["index", "unknown", "posts"], digests, [1, 2, 3], ()) == Verdict({}, {3: "posts"})
+    assert judge(["index", "unknown", "posts"], digests, [1, 2, 3], (), {}) == Verdict({}, {3: "posts"})
 
 
 @pytest.mark.parametrize("row_seconds", [2e-7, 2e-6, 1e-3])

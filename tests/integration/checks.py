@@ -50,9 +50,9 @@ async def digests_agree(cluster: LocalCluster) -> None:
 
 
 def assert_no_alarm(folder: Path) -> None:
-    """No master has found different data. A test that causes that must empty the logs."""
+    """No master has found different or corrupt data. A test that causes that must empty the logs."""
     lines = (line for log in folder.glob("h*.log") for line in log.read_text(errors="replace").splitlines())
-    assert [line for line in lines if isinstance(events.read(line)[1], events.DataDiffers)] == []
+    assert [line for line in lines if isinstance(events.read(line)[1], events.DataDiffers | events.DataCorrupt)] == []
 
 
 async def compared_again(service: LocalCluster, *names: str) -> None:

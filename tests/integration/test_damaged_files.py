@@ -1,23 +1,19 @@
-"""G7: a stored post is damaged. Its master does not serve or vote, and its operator learns why and what to run."""
+"""G7: damage that a master cannot repair by itself. It does not serve, and its operator learns why and what to run."""
 
 import asyncio
 import json
 import os
 import re
-import sqlite3
 import subprocess
 import sys
 import urllib.request
 from collections.abc import Callable
-from contextlib import closing
 
-import grpc
 import pytest
 
 from tests import waiting
 from tests.integration.checks import compared_again
 from tests.integration.options import UNPATCHED
-from tests.integration.trusting_master import TRUSTING_MASTER
 from tests.storage.edits import EDITS, edit
 from tinysns.cli import why
 from tinysns.cli.status_table import problem_lines
@@ -27,12 +23,10 @@ from tinysns.operators import status
 from tinysns.replication.snapshot_fetcher import fetch
 from tinysns.runtime.settings import MasterSettings, load
 from tinysns.storage.layout import database_in_force
-from tinysns.wire.v1 import master_pb2, master_pb2_grpc, sns_pb2, sns_pb2_grpc
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("as_deployed")]
 
 TEXT = "a post that rots"
-PAGE_BYTES = 4096
 
 
 async def until_explained(service: LocalCluster, host: str, cause: str) -> None:
@@ -71,54 +65,6 @@ async def test_a_damaged_entry_is_explained_by_status_and_why_and_tried_again_sl
         await until_explained(service, host, "the log is damaged")
         await until(waits_long, "it is not tried again and again")
         await session.post("ann", ["the others go on"])
-
-
-def zero_the_page(data: bytearray, offset: int) -> None:
-    start = offset - offset % PAGE_BYTES
-    data[start : start + PAGE_BYTES] = bytes(PAGE_BYTES)
-
-
-def flip_a_bit(data: bytearray, offset: int) -> None:
-    data[offset] |= 0x80
-
-
-async def read_a_page(channel: grpc.aio.Channel) -> None:
-    await sns_pb2_grpc.SnsStub(channel).GetPosts(sns_pb2.PostsRequest(author="ann", limit=1000), timeout=60)
-
-
-async def read_the_digest(channel: grpc.aio.Channel) -> None:
-    await master_pb2_grpc.MasterStub(channel).GetDigest(master_pb2.DigestRequest(), timeout=60)
-
-
-@pytest.mark.tier("main")
-@pytest.mark.parametrize(("damage", "read"), [(zero_the_page, read_a_page), (flip_a_bit, read_the_digest)])
-async def test_a_master_whose_read_finds_a_damaged_database_stops_serving(
-    make_service: Callable[..., LocalCluster], damage, read
-) -> None:
-    service = make_service(3, run_master=TRUSTING_MASTER, run_slave=None)
-    service.start()
-    await service.ready()
-    texts = [f"post {number:03}".ljust(200, "x") for number in range(300)]
-    async with service.client() as client:
-        ann, bob = client.user("ann"), client.user("bob")
-        await ann.login(), await bob.login(), await bob.follow("ann"), await ann.post(texts)
-        await client.history("bob", only=[service.client_masters["h2"]])
-        assert await asyncio.to_thread(service.stop_slave, "h2") == 0
-        (file,) = (service.folder / "h2/data/state").rglob("sns.db")
-        with closing(sqlite3.connect(file)) as database:
-            database.execute("PRAGMA wal_checkpoint(TRUNCATE)")
-        data = bytearray(file.read_bytes())
-        for offset in [found.start() for found in re.finditer(b"post 15[05]", data)]:  # with copies in free space
-            damage(data, offset)
-        file.write_bytes(data)
-        service.revive("h2")
-        await service.ready()
-
-        async with grpc.aio.insecure_channel(service.masters["h2"]) as channel:
-            with pytest.raises(grpc.aio.AioRpcError):
-                await read(channel)
-        await until_explained(service, "h2", "sns.db is damaged")
-        assert [post.text for post in await bob.history()] == texts
 
 
 @pytest.mark.tier("main")

@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import sqlite3
 from collections.abc import Callable
 from contextlib import closing
 
@@ -10,7 +9,7 @@ import grpc
 import pytest
 
 from bench.stub import channel_to
-from tests.integration.checks import digests_agree, reported_deletions
+from tests.integration.checks import digests_agree, reported_deletions, status_of
 from tests.integration.older_master import OLDER, OLDER_MASTER
 from tests.storage import releases
 from tinysns.client import Client, Definite, TimelinePost
@@ -20,6 +19,7 @@ from tinysns.operators import members
 from tinysns.rpc.bearer import bearer
 from tinysns.rpc.tls import MASTER, opener_for_clients
 from tinysns.storage.layout import database_in_force
+from tinysns.storage.schema import connect
 from tinysns.wire.v1 import sns_pb2
 from tinysns.wire.v1.sns_pb2_grpc import SnsStub
 
@@ -31,7 +31,7 @@ LIMITS = {"0.1.1": 100, "0.2.0": 100}
 
 async def limit_is_stored(service: LocalCluster, limit: int) -> None:
     def stored(host: str) -> int:
-        with closing(sqlite3.connect(database_in_force(service.folder / host / "data/state"))) as database:
+        with closing(connect(database_in_force(service.folder / host / "data/state"), read_only=True)) as database:
             return database.execute("SELECT limit_posts FROM meta").fetchone()[0]
 
     async def on_all() -> bool:
@@ -171,6 +171,11 @@ async def test_data_of_an_earlier_release_is_served_whole(
     for host in service.names:
         service.kill_master(host)
     await service.ready()
+
+    async def are_converted() -> bool:
+        return all([(await status_of(service, host)).has_checksums for host in service.names])
+
+    await until(are_converted, "all masters have page checksums")
     async with service.client() as client:
         await repeat_writes(service, client, details)
         await check_reads(service, client, release, *deleted)

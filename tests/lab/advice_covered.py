@@ -7,9 +7,11 @@ _BY_COMMANDS = f"{_WHY}::test_why_names_the_cause_and_its_advice_repairs_it"
 _PLAYBOOKS = "tests/lab/test_why_playbooks.py"
 _BY_DEPLOY = f"{_PLAYBOOKS}::test_one_deploy_repairs_the_files_of_all_hosts"
 _OF_MEMBERS = f"{_PLAYBOOKS}::test_a_removed_host_is_cleaned_and_an_interrupted_addition_is_completed"
+_REPAIR = "tests/integration/test_repair.py"
 _BY_LIMIT = "tests/integration/test_stub_overload.py::test_with_the_setting_twice_the_load_leaves_most_of_the_goodput"
 
 COVERED: dict[Code, str] = {
+    Code.DATA_REPAIRED: f"{_REPAIR}::test_the_scan_finds_a_cold_page_and_its_repair_is_reported_until_cleared",
     Code.OVERLOADED: _BY_LIMIT,
     Code.WRITES_OVERLOADED: _BY_LIMIT,
     Code.SETTINGS_UNUSABLE: _BY_DEPLOY,

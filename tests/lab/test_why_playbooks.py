@@ -158,7 +158,7 @@ def test_the_only_copy_is_restored_from_a_backup(disposable: Service, tmp_path: 
         cluster = json.loads(service.on("h1", f"sudo cat {FOLDER}/cluster.json"))["cluster_id"]
         service.as_root("h1", STOP, DAMAGE, START)
         step = diagnosed("h1", Code.ONLY_COPY_DAMAGED)
-        assert "see 'Restore'" in step.text
+        assert "see 'Corrupt files'" in step.text
         step.look()
         options = f"restore_from={backup} restore_replaces={cluster}"
         play("playbooks/restore.yml", *alone, "-e", options).succeeded()

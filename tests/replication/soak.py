@@ -8,11 +8,12 @@ import asyncio
 import itertools
 import logging
 import random
-import sqlite3
 import sys
 import tempfile
 from pathlib import Path
 from weakref import WeakKeyDictionary
+
+import apsw
 
 from tests.replication.cluster import Cluster, Member, comparing_often, running
 from tests.replication.faults import FAULTS, Fault
@@ -164,7 +165,7 @@ async def read(world: World) -> None:
             page = await asyncio.to_thread(Lookups(state).timeline, AUDIENCE, 0, 1_000_000)
         except (NotServing, TimeoutError):
             continue
-        except sqlite3.Error:
+        except apsw.Error:
             if member.up and member.replica is replica:
                 raise
             continue  # that incarnation of the member has ended

@@ -19,7 +19,7 @@ from tinysns.domain.membership import Part
 from tinysns.domain.problems import Code
 from tinysns.domain.writes import Deletion, Follow, Login, Outcome, Post, Register
 from tinysns.master.member_changes import Members
-from tinysns.replication import applier, comparer
+from tinysns.replication import applier, comparer, snapshot_fetcher
 from tinysns.replication.interface import NotServing
 from tinysns.storage import wrong_data
 from tinysns.storage.integrity import expected_tables
@@ -168,6 +168,32 @@ async def test_a_snapshot_ends_the_mark_with_the_wrong_data(tmp_path):
         await wrong.start()
         await until(lambda: wrong.replica.snapshots_installed)
         assert (causes(cluster), [*wrong.folder.glob("state/*/sns.db-differs")]) == ({}, [])
+        cluster.alarms.found.clear()
+
+
+async def test_a_copy_outvotes_nobody_until_a_pass_has_confirmed_it(tmp_path, monkeypatch):
+    async with running(tmp_path, 3, compact_every_entries=5, keep_entries=1) as cluster:
+        await fill(cluster)
+        right, source, copy = await cluster.lead(1), cluster.members[2], cluster.members[3]
+        await copy.kill()
+        for number in range(1, 40):
+            await right.write(3, number, Login("ann"))
+        await until(lambda: all(m.native.status().first > copy.state.applied_index + 2 for m in cluster.alive))
+        await corrupt(source, EDITS["posts"])  # the service of this cluster also supplies snapshots during a dispute
+        monkeypatch.setattr(snapshot_fetcher, "sources", lambda *_: [source.settings.me])
+        await copy.start()
+        await until(lambda: copy.replica.snapshots_installed)
+        await copy.kill()
+        await copy.start()
+        await whole_pass(cluster)
+        sentence = "the masters differ in the table posts (h1 against h2, h3), and no majority of the voters agrees"
+        assert (disputes(cluster), causes(cluster), copy.replica.data.sources) == ({sentence: 3}, {}, {2})
+
+        for member in (source, copy):
+            await corrupt(member, "UPDATE posts SET text = 'pay 100'")
+        await until(lambda: not disputes(cluster) and not wrong_data.read_sources(copy.state.database()))
+        await corrupt(right, EDITS["posts"])
+        await until(lambda: causes(cluster) == {1: "posts"})
         cluster.alarms.found.clear()
 
 

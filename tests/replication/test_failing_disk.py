@@ -22,7 +22,6 @@ import errno
 import os
 import re
 import signal
-import sqlite3
 import subprocess
 import sys
 from collections.abc import Callable
@@ -32,6 +31,7 @@ from hashlib import sha256
 from pathlib import Path
 from unittest import mock
 
+import apsw
 import pytest
 import raftnode
 
@@ -71,7 +71,7 @@ def test_a_failing_disk_reports_success_on_the_second_fsync(tmp_path: Path, disk
 # A program that adds posts to a state, and writes a checkpoint after a line of input. It prints the durable index or
 # the error, and exits without closing the state.
 STATE_PROGRAM = """
-import os, sqlite3, sys
+import apsw, os, sys
 from pathlib import Path
 from tests.storage.logs import CLUSTER, Log
 from tinysns.storage.state import StateMachine
@@ -81,7 +81,7 @@ Log(state, session=os.getpid()).post("ann", *["x" * 60_000] * int(sys.argv[2]))
 input("posted\\n")
 try:
     print(state.checkpoint(), flush=True)
-except (OSError, sqlite3.Error) as error:
+except (OSError, apsw.Error) as error:
     print(error, flush=True)
 os._exit(0)
 """
@@ -160,8 +160,8 @@ def test_a_checkpoint_after_a_failed_one_is_durable(
 
 @pytest.mark.parametrize("start", ["on a full disk", "with a new index"])
 def test_a_start_does_not_repeat_its_own_failed_checkpoint(tmp_path: Path, disk_at: Path, start: str) -> None:
-    class FailingOnce(sqlite3.Connection):
-        def execute(self, sql: str, *values: object) -> sqlite3.Cursor:
+    class FailingOnce(apsw.Connection):
+        def execute(self, sql: str, *values: object) -> apsw.Cursor:
             with ExitStack() as undo:
                 if "wal_checkpoint" in sql:
                     disk.fail()
@@ -174,15 +174,15 @@ def test_a_start_does_not_repeat_its_own_failed_checkpoint(tmp_path: Path, disk_
             read_applied_index(last)  # so that these commits stay in the write-ahead log
             writer.execute("PRAGMA wal_autocheckpoint = 0")
             # Over 1,000 pages: by default, the next commit would run a checkpoint that hides its errors.
-            writer.executescript("DROP INDEX post_keys; CREATE TABLE growth AS SELECT randomblob(5000000)")
+            writer.execute("DROP INDEX post_keys; CREATE TABLE growth AS SELECT randomblob(5000000)")
         starts = {
             "on a full disk": partial(remove_write_ahead_log, database, free_bytes=DISK_BYTES),
             "with a new index": partial(StateMachine.open, disk_at / "state", CLUSTER),
         }
         with (
-            mock.patch("sqlite3.connect", partial(sqlite3.connect, factory=FailingOnce)),
+            mock.patch("apsw.Connection", FailingOnce),
             mock.patch("tinysns.storage.database._SPARE_BYTES", 0),
-            pytest.raises((OSError, sqlite3.Error), match="disk I/O error"),
+            pytest.raises((OSError, apsw.Error), match="disk I/O error"),
         ):
             starts[start]()
         assert log_of(database).exists(), "SQLite deletes the write-ahead log after a repeated checkpoint"
