@@ -27,6 +27,7 @@ from tinysns.master.snapshot_sender import SnapshotSender
 from tinysns.replication import snapshot_fetcher
 from tinysns.rpc.server import Server
 from tinysns.runtime.settings import MasterSettings, Member
+from tinysns.storage import wrong_data
 from tinysns.storage.layout import database_in_force
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc
@@ -61,6 +62,7 @@ class Source(master_pb2_grpc.MasterServicer):
                 self._broken = True
                 self.sender = self._new_sender() if self.restarts else self.sender
                 await context.abort(grpc.StatusCode.UNAVAILABLE, "the connection broke")
+            chunk.sources.append(9)
             self.sent_bytes += len(chunk.data)
             self.size_bytes = chunk.size_bytes or self.size_bytes
             await context.write(chunk)
@@ -87,8 +89,8 @@ async def test_a_broken_transfer_resumes_unless_its_snapshot_is_gone(
     source.restarts = restarts
     master = Member("h2", 2, source.address, "", "")
     with closing(StateMachine.create(tmp_path / "target", "c1")) as state:
-        state.install(await snapshot_fetcher.fetch(settings(master), [master], "c1", 7, state.stage))
-        assert state.applied_index == 7
+        state.install((await snapshot_fetcher.fetch(settings(master), [master], "c1", 7, state.stage)).staged)
+        assert (state.applied_index, wrong_data.read_sources(state.database())) == (7, {2, 9})
     assert source.sent_bytes == source.size_bytes + repeated_bytes
 
 
@@ -113,11 +115,11 @@ async def test_a_source_whose_snapshot_hangs_is_left_for_another_one(
         masters = [Member("h3", 3, hanging.address, "", ""), Member("h2", 2, source.address, "", "")]
         try:
             async with asyncio.timeout(60):
-                staged = await snapshot_fetcher.fetch(settings(*masters), masters, "c1", 7, state.stage)
+                fetched = await snapshot_fetcher.fetch(settings(*masters), masters, "c1", 7, state.stage)
         finally:
             disk_returns.set()
             await server.stop(0)
-    assert staged.applied_index == 7
+    assert (fetched.staged.applied_index, fetched.source.name) == (7, "h2")
     asked, left, *_ = (record for record in caplog.records if record.name == snapshot_fetcher.__name__)
     assert (asked.levelname, left.levelname) == ("INFO", "WARNING")
     assert hanging.address in asked.getMessage()
@@ -130,7 +132,7 @@ async def test_a_corrupt_source_is_named_and_asked_less_and_less_often_until_ano
     monkeypatch.setattr(snapshot_fetcher, "RETRY_SECONDS", 0.001)
     monkeypatch.setattr(snapshot_fetcher, "BACK_OFF_SECONDS", (0.01, 600.0))
     source._broken = True
-    edit(database_in_force(tmp_path / "source"), "INSERT INTO posts VALUES ('ann', 1, 0, CAST(x'ff' AS TEXT))")
+    edit(database_in_force(tmp_path / "source"), "DROP INDEX followers")
     with closing(StateMachine.create(tmp_path / "intact", "c1")) as intact:
         intact.apply([], 7)
         other, server, reasons = Source(intact, tmp_path / "intact"), Server(), []
@@ -147,6 +149,6 @@ async def test_a_corrupt_source_is_named_and_asked_less_and_less_often_until_ano
             assert (set(reasons), source.sent_bytes) == ({"the data of h2 is corrupt"}, 2 * source.size_bytes)
             await server.start([other.address], [])
             try:
-                assert ((await fetching).applied_index, reasons[-1]) == (7, "")
+                assert ((await fetching).staged.applied_index, reasons[-1]) == (7, "")
             finally:
                 await server.stop(0)

@@ -14,14 +14,14 @@ from tests.storage.plans import recording
 from tests.storage.shell import read_with_sqlite3
 from tinysns.domain.writes import Deletion
 from tinysns.storage import backups, checksums, pages
-from tinysns.storage.checksums import PAGE_BYTES, PageFile
+from tinysns.storage.checksums import PAGE_BYTES, SCAN_PAGES
 from tinysns.storage.damage import QUERY_ERRORS, Unreadable
 from tinysns.storage.layout import database_in_force
 from tinysns.storage.lookups import Lookups
 from tinysns.storage.recovery import log_of
-from tinysns.storage.schema import connect_unchanging
+from tinysns.storage.schema import connect_empty, connect_unchanging
 from tinysns.storage.snapshots import BadCopy
-from tinysns.storage.state import SCAN_PAGES, StateMachine
+from tinysns.storage.state import StateMachine
 
 SHORT = [f"short {n:03} " + "s" * 100 for n in range(300)]
 LONG = "begin " + "a" * 10_000 + " middle " + "b" * 10_000 + " end"
@@ -89,8 +89,12 @@ def texts(lookups: Lookups) -> list[str]:
 
 
 def first_wrong_page(path: Path) -> int | None:
-    with closing(PageFile(path)) as file:
-        return file.first_wrong(range(file.count()))
+    content = path.read_bytes()
+    pages = (content[start : start + PAGE_BYTES] for start in range(0, len(content) - PAGE_BYTES + 1, PAGE_BYTES))
+    with closing(connect_empty()) as verifier:
+        return next(
+            (n for n, page in enumerate(pages) if not verifier.execute("SELECT verify_checksum(?)", (page,)).get), None
+        )
 
 
 @contextmanager

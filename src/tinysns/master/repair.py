@@ -26,7 +26,7 @@ from tinysns.runtime.access import of_folder
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import cancel, start_task
 from tinysns.storage import repairs
-from tinysns.storage.layout import database_in_force
+from tinysns.storage.layout import database_in_force, remove_leftovers
 from tinysns.storage.snapshots import Staging
 from tinysns.storage.state import StateMachine
 from tinysns.storage.ticks import KEPT_TICKS
@@ -35,6 +35,7 @@ log = logging.getLogger(__name__)
 
 MAX_RECENT_REPAIRS = 3
 _POLL_SECONDS = 0.05
+_LINK_SECONDS = 0.2  # to learn which masters are up and which one leads, for the order of the sources
 _REVIEW_SECONDS = 1.0
 # For a state at this index, the native member hands out no entry and asks for no snapshot.
 _BEYOND_ALL_ENTRIES = 1 << 62
@@ -94,6 +95,7 @@ class Repair:
             node.transfer()
 
     async def _fetch(self, node: raftnode.Node) -> snapshot_fetcher.Fetched:
+        await asyncio.sleep(_LINK_SECONDS)
         await self._wait_for_room()
         return await snapshot_fetcher.fetch(
             self._settings,
@@ -108,7 +110,8 @@ class Repair:
         """The corrupt file stays until the snapshot is complete, because it could turn out to be the best copy."""
         data = self._settings.data
         needed_bytes = _database_bytes(self._folder) + reserve_bytes(self._settings) // 2
-        await asyncio.to_thread(repairs.remove_file, self._folder)
+        for make_room in (remove_leftovers, repairs.remove_file):
+            await asyncio.to_thread(make_room, self._folder)
         while shutil.disk_usage(data).free < needed_bytes:
             sentence = f"{self._found}, and its repair needs {(needed_bytes >> 20) + 1} MiB of free space"
             self._on_problem(of_folder(Code.DISK_FULL, sentence, data))

@@ -11,6 +11,8 @@ import math
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import TypeVar
 
 import apsw
 import raftnode
@@ -35,13 +37,15 @@ _PAUSE_FACTOR = 10  # after a failed attempt, the next one waits for so many tim
 _SHORT_ROUND_SECONDS = 0.02
 _FAILURES = (DiskFills, StateError, apsw.Error, OSError)
 
+T = TypeVar("T")
+
 
 class _Cancelled(Exception):
     """The master stops, or a snapshot replaces the state."""
 
 
 class Converter:
-    """Call `step` and `cancel` from the task that writes checkpoints. `on_switch` follows the exchange of the files."""
+    """Call `step` from the task that writes checkpoints. `on_switch` follows the exchange of the files."""
 
     def __init__(
         self,
@@ -56,6 +60,7 @@ class Converter:
         self._node, self._state, self._applier = node, state, applier
         self._attempt: tuple[Conversion, asyncio.Future[StateMachine]] | None = None
         self._cancelled = threading.Event()
+        self._thread = ThreadPoolExecutor(1, "convert")  # only one, so that no copy is removed while it is in use
         self._attempt_seconds = self._retry_at = 0.0
         self.cause: Problem | None = None
         """why the last attempt has failed"""
@@ -70,12 +75,12 @@ class Converter:
             is_due = self._state.level >= levels.WHOLE_DAY and not self._state.has_checksums
             if is_due and time.monotonic() >= self._retry_at:
                 conversion = Conversion(self._state, self._settings.data / "state", self._cluster_id)
-                self._attempt = conversion, asyncio.get_running_loop().run_in_executor(None, self._copy, conversion)
+                self._attempt = conversion, self._in_thread(lambda: self._copy(conversion))
         elif self._attempt[1].done():
             conversion, copying = self._attempt
             try:
                 copy = copying.result()
-                await asyncio.to_thread(self._approach, copy)
+                await self._in_thread(lambda: self._approach(copy))
                 remove_old = await self._applier.run(lambda: self._switch(conversion, copy))
             except _FAILURES as e:
                 self._note_failure(e)
@@ -83,17 +88,20 @@ class Converter:
                 self.cause = None
                 self._on_switch()
                 log.info("%s has page checksums", self._state.database())
-                await asyncio.to_thread(remove_old)
+                await self._in_thread(remove_old)
             await self._discard()
         else:
             self.cause = None  # this attempt has got further
 
     async def cancel(self) -> None:
-        """End the current attempt, and forget earlier ones."""
+        """End the current attempt, and forget earlier ones. After an interrupted `step`, close the applier first."""
         self._cancelled.set()
         await self._discard()
         self._cancelled.clear()
         self.cause, self._retry_at = None, 0.0
+
+    def _in_thread(self, function: Callable[[], T]) -> "asyncio.Future[T]":
+        return asyncio.get_running_loop().run_in_executor(self._thread, function)
 
     async def _discard(self) -> None:
         if self._attempt is not None:
@@ -101,7 +109,7 @@ class Converter:
             with contextlib.suppress(_Cancelled, *_FAILURES):
                 await result_of(copying)
             with contextlib.suppress(*_FAILURES):  # a copy that has failed may fail to close
-                await asyncio.to_thread(conversion.discard)
+                await self._in_thread(conversion.discard)
             self._attempt = None
 
     def _note_failure(self, error: Exception) -> None:

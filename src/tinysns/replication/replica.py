@@ -307,7 +307,6 @@ class Replica:
         except Unreadable as e:  # at once, because no client may use this database any more
             self._crash(e)
         finally:
-            await self.converter.cancel()
             await tasks.stop()
             await self.survey.peers.close()
 
@@ -323,6 +322,7 @@ class Replica:
         self._loop.remove_reader(self._node.fileno())
         self._problems.close()
         await self._applier.close()
+        await self.converter.cancel()
         await asyncio.to_thread(self._node.stop)
 
     # -- proposals -----------------------------------------------------------------------------------------------------

@@ -9,7 +9,8 @@ import random
 import time
 
 from tinysns.replication.applier import Applier
-from tinysns.storage.state import SCAN_PAGES, StateMachine
+from tinysns.storage.checksums import SCAN_PAGES
+from tinysns.storage.state import StateMachine
 
 CPU_SHARE = 0.009  # of a core
 MIN_PASS_SECONDS = 10.0

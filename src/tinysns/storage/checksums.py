@@ -15,7 +15,6 @@ one process: they would not see each other's locks.
 """
 
 import os
-import struct
 from contextlib import closing
 from pathlib import Path
 
@@ -23,13 +22,13 @@ import apsw
 import apsw.sqlite_extra
 
 PAGE_BYTES = 4096  # SQLite's default, which every release has used
+SCAN_PAGES = 128
 _RESERVED_BYTES = 8
-_FIRST_TRUNK_AT = 32  # in the header
-_FIRST_WRONG_PAGE = f"""
+_ANY_WRONG_PAGE = f"""
 WITH RECURSIVE pages(start) AS (
   SELECT 0 UNION ALL SELECT start + {PAGE_BYTES} FROM pages WHERE start + {PAGE_BYTES} < length(?1)
 )
-SELECT min(start) FROM pages WHERE verify_checksum(substr(?1, start + 1, {PAGE_BYTES})) IS NOT 1
+SELECT count(*) FROM pages WHERE verify_checksum(substr(?1, start + 1, {PAGE_BYTES})) IS NOT 1
 """
 
 with closing(apsw.Connection(":memory:")) as _loader:
@@ -96,25 +95,7 @@ class PageFile:
     def count(self) -> int:
         return os.fstat(self._file.fileno()).st_size // PAGE_BYTES
 
-    def first_wrong(self, pages: range) -> int | None:
-        """Return the first of these pages whose checksum is wrong. The first page of the file is 0. Raise OSError."""
-        content = self._read(pages.start, len(pages))
-        start = self._verifier.execute(_FIRST_WRONG_PAGE, (content,)).get if content else None
-        return None if start is None else pages.start + int(start) // PAGE_BYTES
-
-    def has_wrong_free_page(self) -> bool:
-        """Verify the pages that `PRAGMA quick_check` skips, in a file that has passed it and has no write-ahead log.
-
-        Their list is described in https://www.sqlite.org/fileformat2.html#the_freelist. It counts pages from 1.
-        """
-        (trunk,) = struct.unpack_from(">I", self._read(0), _FIRST_TRUNK_AT)
-        while trunk:
-            content = self._read(trunk - 1)
-            trunk, count = struct.unpack_from(">2I", content)
-            leaves = struct.unpack_from(f">8x{count}I", content)
-            if any(self.first_wrong(range(leaf - 1, leaf)) is not None for leaf in leaves):
-                return True
-        return False
-
-    def _read(self, first: int, count: int = 1) -> bytes:
-        return os.pread(self._file.fileno(), count * PAGE_BYTES, first * PAGE_BYTES)
+    def has_wrong_page(self, first: int) -> bool:
+        """Verify SCAN_PAGES pages from this one on. The first page of the file is 0. Raise OSError."""
+        content = os.pread(self._file.fileno(), SCAN_PAGES * PAGE_BYTES, first * PAGE_BYTES)
+        return bool(content and self._verifier.execute(_ANY_WRONG_PAGE, (content,)).get)

@@ -113,6 +113,6 @@ class Staging:
                 raise BadCopy(f"it is at log index {found}, not {applied_index}")
             database.execute("UPDATE meta SET installed_index = ?", (applied_index,))
             has_checksums = checksums.is_verifying(database)
-        with closing(checksums.PageFile(self._path)) as pages:
-            if has_checksums and pages.has_wrong_free_page():  # the scan would blame this member's disk for it
+        with closing(checksums.PageFile(self._path)) as pages:  # the check above skips free pages
+            if has_checksums and any(map(pages.has_wrong_page, range(0, pages.count(), checksums.SCAN_PAGES))):
                 raise Unreadable(self._path, WRONG_CHECKSUM, _OTHER_SNAPSHOT)

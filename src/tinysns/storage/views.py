@@ -65,7 +65,11 @@ class Views:
         if thread in self._shared:
             yield self._shared[thread]
             return
-        self._source.commit()
+        try:
+            self._source.commit()
+        except Unreadable as e:
+            self._on_bad_disk(e)
+            raise
         connection, applied_index = self._begin()
         try:
             view = ReadView(connection.database, applied_index)
