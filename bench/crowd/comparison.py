@@ -1,5 +1,6 @@
-"""Measures what the comparison of the masters' data costs, and how soon it finds a wrong row."""
+"""Measures what the checks of the masters' data cost, and how soon they find a wrong row or a corrupt page."""
 
+import os
 import sqlite3
 import time
 from collections.abc import Callable, Sequence
@@ -46,6 +47,21 @@ def detection(row: str, cluster: CrowdCluster) -> Measure:
     if (blamed := [master.name for master in masters if master.has_wrong_data]) != [host]:
         raise CannotRun(f"a row was deleted on {host}, but the masters that reject clients are {blamed}")
     return single(row, time.monotonic() - began, "s")
+
+
+def corruption(row: str, cluster: CrowdCluster) -> Measure:
+    """Flip a bit in the last page of a standby, which no client reads. The scan is at a random place by then."""
+    host, pids = cluster.standby().name, cluster.master_pids()
+    (path,) = (cluster.local.folder / host).glob("data/state/*/sns.db")
+    (cluster.local.folder / "restored").unlink()  # no other scenario may use this data
+    with path.open("r+b") as file:
+        offset = path.stat().st_size - 100
+        os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, offset)[0] ^ 1]), offset)
+    began = time.monotonic()
+    _wait(cluster, lambda masters: all(master.pid != pids[host] for master in masters), 0)
+    found_at = time.monotonic()
+    _wait(cluster, lambda masters: any(master.serving and master.recent_repairs for master in masters), 0)
+    return single(row, found_at - began, "s", {"repair s": time.monotonic() - found_at})
 
 
 def _wait(

@@ -24,6 +24,10 @@ ROWS = {
         "{value} s; the busiest idle master uses {CPU %} % of a core in all, and {MiB} MiB more",
     ),
     "detection": ("From deleting a row that was just compared until its master rejects clients", "{value} s"),
+    "corruption": (
+        "From flipping a bit in a cold page, with {users} users, until its master exits",
+        "{value} s, and {repair s} s more until it serves repaired data",
+    ),
     "large_memory": ("Memory of a master with {large_users} users", "{value} MiB"),
     "large_calls": ("CPU per request, compared with {users} users", "at most {value} times as much"),
     "large_backup": ("A backup", "{value} s for {follows} follows and {posts} posts"),

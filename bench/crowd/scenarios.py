@@ -99,6 +99,11 @@ def _comparison(setup: Setup) -> Iterator[Measure]:
         yield comparison.detection("detection", cluster)
 
 
+def _corruption(setup: Setup) -> Iterator[Measure]:
+    with setup.running(setup.sizes.users) as cluster:
+        yield comparison.corruption("corruption", cluster)
+
+
 def _large(setup: Setup) -> Iterator[Measure]:
     sizes = setup.sizes
     with setup.running(sizes.users, hosts=3) as cluster:
@@ -137,6 +142,7 @@ SCENARIOS = {
     "course": Scenario(_course, ("course",)),
     "footprint": Scenario(_footprint, ("catch_up", "written")),
     "comparison": Scenario(_comparison, ("comparison", "detection"), timeout_factor=6),
+    "corruption": Scenario(_corruption, ("corruption",)),
     "large": Scenario(
         _large,
         ("large_calls", "large_memory", "large_backup", "large_rebuild"),

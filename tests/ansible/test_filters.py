@@ -116,3 +116,21 @@ def test_a_backup_is_compared_with_the_newest_readable_data_of_each_cluster() ->
         "replaces  5 users and an unknown number of posts of cluster c2 on other",
         "replaces  0 users and 0 posts of no cluster on new",
     ]
+
+
+def test_health_waits_only_for_masters_that_can_still_add_their_checksums() -> None:
+    masters = [
+        {"name": "a", "serving": True, "has_checksums": True},
+        {"name": "b", "serving": True},
+        {"name": "c", "serving": True, "checksum_cause": {"sentence": "c lacks room"}},
+        *({"name": name, "serving": False} for name in "def"),
+    ]
+    slaves = [
+        *({"name": name, "state": "serving", "master_incarnation": 1} for name in "abc"),
+        {"name": "d", "state": "starting", "master_cause": {"code": "starting"}},
+        {"name": "e", "state": "backing-off", "master_cause": {"code": "data_damaged"}},
+        {"name": "f", "state": ""},
+    ]
+    found = health({"stdout": json.dumps({"masters": masters, "slaves": slaves})}, [])
+    assert found["converting"] == ["b", "d"]
+    assert ([sentence[0] for sentence in found["unconverted"]], found["unconverted"][1]) == ([*"bcdef"], "c lacks room")

@@ -2,7 +2,6 @@
 
 import json
 import runpy
-import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
@@ -10,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.ansible.playbook import REPOSITORY
+from tests.storage.edits import run_script
 from tests.storage.logs import CLUSTER, Log
 from tinysns.domain.events import DataDiffers
 from tinysns.storage import wrong_data
@@ -43,10 +43,12 @@ def check(tmp_path: Path, database: Path, capsys: pytest.CaptureFixture[str]) ->
 
 def test_a_corrupt_text_is_found_and_is_not_quoted(check: Check, database: Path) -> None:
     assert check("--serves", "--needs-room") == ""
-    with closing(sqlite3.connect(database)) as other, other:
-        other.execute("UPDATE posts SET text = 'secret' || CAST(x'ff' AS TEXT)")
+    run_script(database, "PRAGMA wal_checkpoint(TRUNCATE)")
+    with database.open("r+b") as file:
+        file.seek(file.read().index(b"hello"))
+        file.write(b"jello")
     problem = check("--serves")
-    assert ("damaged" in problem, "UTF-8" in problem, "secret" in problem) == (True, True, False)
+    assert ("damaged" in problem, "wrong checksum" in problem, "ello" in problem) == (True, True, False)
 
 
 def test_a_master_that_does_not_serve_or_whose_data_differs_is_no_source(check: Check, database: Path) -> None:

@@ -143,6 +143,10 @@ EXPECTED = {
             "load_cause": CAUSE,
             "data_cause": CAUSE,
             "compared_seconds_ago": 58.0,
+            "has_checksums": True,
+            "checksum_cause": CAUSE,
+            "recent_repairs": 61,
+            "repair_cause": CAUSE,
         }
     ],
     "slaves": [

@@ -21,6 +21,7 @@ CONFIG, FOLDER, TARGET = "/etc/tinysns", f"{DATA}/tinysns", "/srv/larger/tinysns
 STOP, START = f"systemctl stop {SLAVE}", f"systemctl start --no-block {SLAVE}"
 LINK = f"mkdir -m 755 /srv/larger; mv {FOLDER} {TARGET}; ln -s {TARGET} {FOLDER}; touch /srv/larger/neighbour"
 DAMAGE = f"find {FOLDER}/state/ -name '*.db' -exec shred --iterations=1 {{}} +; find {FOLDER}/ -name '*.db-*' -delete"
+DAMAGE_OF_LOG = f"shred --iterations=1 {FOLDER}/log/*.raftlog"  # a master would repair its database by itself
 
 
 def assert_has_the_post(service: Service, host: str) -> None:
@@ -66,7 +67,7 @@ def test_one_deploy_repairs_the_files_of_all_hosts(disposable: Service) -> None:
 def test_damaged_data_behind_a_link_is_rebuilt_on_the_same_disk(disposable: Service) -> None:
     service = disposable
     service.on("h1", "sns login ann && sns post ann 'remember me'")
-    service.as_root("h4", STOP, DAMAGE, START)
+    service.as_root("h4", STOP, DAMAGE, DAMAGE_OF_LOG, START)
     step = diagnosed("h4", Code.DATA_DAMAGED)
     service.as_root("h4", STOP, LINK, START)
     step.look()
