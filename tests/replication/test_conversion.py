@@ -69,18 +69,20 @@ async def test_the_only_member_serves_during_a_slow_conversion_whose_copy_then_c
     async with running(tmp_path, 1, level=OLD, compact_every_entries=5, keep_entries=1) as cluster:
         member, numbers = await cluster.settled(), itertools.count(1)
         await member.write(1, next(numbers), Login("ann"))
+        texts = ["larger than the cache of SQLite".ljust(60_000)] * 100
+        for text in texts:
+            await member.write(1, next(numbers), Post("ann", (text,)))
         await asyncio.sleep(0.2)
         assert not member.state.has_checksums, "the previous release must be able to write to this file"
         await raise_level(cluster)
         await until(has_copied.is_set)
-        texts = []
-        while not member.state.has_checksums or len(texts) < 110:
+        while not member.state.has_checksums or len(texts) < 210:
+            assert not member.replica.converter.cause
             texts.append(str(len(texts)) * 5000)
             assert (await member.write(1, next(numbers), Post("ann", (texts[-1],)))).outcome is Outcome.DONE
-            if len(texts) == 100:
+            if len(texts) == 200:
                 await asyncio.sleep(0.2)  # the log would be compacted meanwhile
                 may_go_on.set()
-        assert not member.replica.converter.cause
         await converted(cluster)
         with Lookups(member.state).view() as view:
             assert view.database.execute("SELECT text FROM posts ORDER BY position").get == texts
@@ -121,6 +123,32 @@ async def test_invalid_data_gets_no_checksums_and_keeps_being_served(tmp_path):
         assert (cause.code, "table users" in cause.sentence) == (Code.DATA_DAMAGED, True)
         assert (await member.write(3, 1, Login("dan"))).outcome is Outcome.DONE
         assert not member.state.has_checksums
+
+
+async def test_a_corrupt_copy_is_made_again_and_not_blamed_on_its_source(tmp_path, monkeypatch):
+    async with running(tmp_path, 1, level=OLD) as cluster:
+        await fill(cluster)
+        with monkeypatch.context() as faulty:
+            faulty.setattr(conversion, "note_checksums", lambda copy: copy.execute("UPDATE users SET since = -1"))
+            await raise_level(cluster)
+            cause = await until(lambda: cluster.members[1].replica.converter.cause)
+        assert (cause.code, "converting" in cause.sentence) == (Code.CHECKSUMS_MISSING, True)
+        await converted(cluster)
+
+
+async def test_nothing_is_applied_during_an_exchange_whose_caller_was_cancelled(tmp_path):
+    async with running(tmp_path, 1) as cluster:
+        member, has_begun, may_end = await cluster.settled(), threading.Event(), threading.Event()
+        await member.write(1, 1, Login("ann"))
+        exchange = asyncio.ensure_future(member.replica._applier.run(lambda: (has_begun.set(), may_end.wait(60))))
+        await until(has_begun.is_set)
+        exchange.cancel()
+        index, login = member.state.applied_index, asyncio.ensure_future(member.write(1, 2, Login("bob")))
+        await until(lambda: member.native.status().handed_out > index)
+        await asyncio.sleep(0.1)
+        applied_index = member.state.applied_index
+        may_end.set()
+        assert (applied_index, (await login).outcome) == (index, Outcome.DONE)
 
 
 async def test_a_conversion_keeps_what_the_comparison_knows(tmp_path, monkeypatch):

@@ -21,6 +21,7 @@ from raftnode import Node
 from tinysns.domain.writes import Effect
 from tinysns.replication.disk_space import measure
 from tinysns.runtime.settings import MasterSettings
+from tinysns.runtime.tasks import result_of
 from tinysns.storage.schema import StateLocked
 from tinysns.storage.state import StateMachine
 
@@ -126,12 +127,17 @@ class Applier:
         while not self._idle.is_set():
             await self._idle.wait()
         self._idle.clear()
+        running = self._loop.run_in_executor(self._thread, function)
+        running.add_done_callback(self._resume)  # not earlier if this call is cancelled, because the thread goes on
+        return await result_of(running)
+
+    def _resume(self, _: object) -> None:
         try:
-            return await self._loop.run_in_executor(self._thread, function)
-        finally:
             self._idle.set()
             self._call_stops()
             self.apply_next()
+        except Exception as e:  # a transaction must not fail unnoticed (ARCHITECTURE.md, G7)
+            self._crash(e)
 
     async def close(self) -> None:
         """Make no more callbacks, and wait until the running transaction has ended."""

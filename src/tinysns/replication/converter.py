@@ -33,7 +33,7 @@ from tinysns.storage.state import StateMachine
 log = logging.getLogger(__name__)
 
 _SPARE_BYTES = 32 * 1024 * 1024  # stay free beside the reserve, because the logs grow between two checks of the disk
-_PAUSE_FACTOR = 10  # after a failed attempt, the next one waits for so many times its duration
+_PAUSE_FACTOR, _MAX_PAUSE_SECONDS = 10, 60.0  # after a failed attempt, the next waits so many times its duration
 _SHORT_ROUND_SECONDS = 0.02
 _FAILURES = (DiskFills, StateError, apsw.Error, OSError)
 
@@ -119,8 +119,9 @@ class Converter:
         cause = problem(code, f"{name} cannot add page checksums to its database: {why}", host=name)
         if cause != self.cause:
             log.warning("%s", with_remedy(cause))
-        pause_seconds = math.inf if code == Code.DATA_DAMAGED else 1 + _PAUSE_FACTOR * self._attempt_seconds
-        self.cause, self._retry_at = cause, time.monotonic() + pause_seconds
+        pause_seconds = min(1 + _PAUSE_FACTOR * self._attempt_seconds, _MAX_PAUSE_SECONDS)
+        # Corrupt data keeps being served, as before the upgrade: if all masters share its flaw, none could repair it.
+        self.cause, self._retry_at = cause, math.inf if code == Code.DATA_DAMAGED else time.monotonic() + pause_seconds
 
     # -- called in threads ---------------------------------------------------------------------------------------------
 

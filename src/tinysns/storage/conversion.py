@@ -14,10 +14,11 @@ from pathlib import Path
 import apsw
 
 from tinysns.storage import checksums, row_copies, wrong_data
+from tinysns.storage.damage import Unreadable
 from tinysns.storage.disk import sync_file
 from tinysns.storage.integrity import check_integrity, translate_corruption
 from tinysns.storage.layout import CONVERTING, DATABASE, INCOMING, put_in_force
-from tinysns.storage.schema import connect, note_checksums, read_applied_index
+from tinysns.storage.schema import StateError, connect, note_checksums, read_applied_index
 from tinysns.storage.snapshots import Staged
 from tinysns.storage.state import StateMachine
 
@@ -33,7 +34,7 @@ class Conversion:
     def copy(self, kept_bytes: int, on_check: Callable[[], None]) -> StateMachine:
         """Make the copy, check it in full, and open it. An exception of `on_check` stops that.
 
-        Raise DiskFills unless `kept_bytes` stay free, Unreadable if the data is corrupt, apsw.Error or OSError.
+        Raise DiskFills unless `kept_bytes` stay free, Unreadable for corrupt data, StateError, apsw.Error or OSError.
         """
         self.discard()
         draft = self._folder / INCOMING / DATABASE
@@ -43,11 +44,16 @@ class Conversion:
             draft.parent.mkdir(parents=True)
             checksums.reserve(source)
             row_copies.copy_rows(source, self._source, draft)
-        with self._connect(draft, kept_bytes, on_check) as converted:
-            converted.execute("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF").fetchall()
-            note_checksums(converted)
-            check_integrity(converted, self._source, full=True)  # later checks trust the checksums
-            index = read_applied_index(converted)
+        try:
+            with self._connect(draft, kept_bytes, on_check) as converted:
+                converted.execute("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF").fetchall()
+                note_checksums(converted)
+                check_integrity(converted, draft, full=True)  # later checks trust the checksums
+                index = read_applied_index(converted)
+        except Unreadable as e:  # only the source itself can show that it is to blame
+            with self._connect(self._source, kept_bytes, on_check) as source:
+                check_integrity(source, self._source, full=True)
+            raise StateError(e.problem) from e
         sync_file(draft)
         put_in_force(self._folder, draft.parent, index)
         self._copy = StateMachine(self._folder, self._cluster_id)
@@ -75,7 +81,7 @@ class Conversion:
     @contextmanager
     def _connect(self, path: Path, kept_bytes: int, on_check: Callable[[], None]) -> Iterator[apsw.Connection]:
         with (
-            translate_corruption(self._source, ""),
+            translate_corruption(path, ""),
             closing(connect(path, read_only=path == self._source)) as database,
             row_copies.watching_disk(database, self._folder.parent, kept_bytes, on_check),
         ):

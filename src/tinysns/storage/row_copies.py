@@ -38,6 +38,7 @@ def copy_rows(database: apsw.Connection, path: Path, target: Path, remedy: str =
     Raise Unreadable or apsw.Error.
     """
     is_verified = has_checksums(database)
+    needs_seal = database.reserve_bytes("main") > 0  # VACUUM forgets what `checksums.reserve` has requested
     try:
         database.execute("VACUUM INTO CAST(? AS TEXT)", (os.fsencode(target.absolute()),))
     except (apsw.FullError, apsw.IOError):  # also its answers to some corrupt rows, and to a wrong checksum
@@ -45,7 +46,7 @@ def copy_rows(database: apsw.Connection, path: Path, target: Path, remedy: str =
         raise
     if is_verified:
         require_verifying(database, path, remedy)
-    if database.reserve_bytes("main"):
+    if needs_seal:
         checksums.seal(target)
 
 
