@@ -47,7 +47,7 @@
       ansible.builtin.import_role:
         name: tinysns.cluster.release
         tasks_from: await_checksums.yml
-      when: not ansible_check_mode
+      when: release_levels.possible >= 6 and not ansible_check_mode
 
     - name: Show the result
       ansible.builtin.debug:

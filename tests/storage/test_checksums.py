@@ -275,3 +275,11 @@ def test_queries_for_followers_read_only_their_index(log: Log, lookups: Lookups)
     for sql in queries:
         plan = view.database.execute(f"EXPLAIN QUERY PLAN {sql}", defaultdict(int)).fetchall()
         assert any("COVERING INDEX followers" in step[3] for step in plan), plan
+
+
+def test_an_emptied_file_is_corrupt_and_not_that_of_another_release(tmp_path: Path) -> None:
+    with closing(StateMachine.create(tmp_path, CLUSTER)) as state:
+        database = state.database()
+    database.write_bytes(b"")
+    with pytest.raises(Unreadable, match="it is empty"):
+        StateMachine.open(tmp_path, CLUSTER)

@@ -11,6 +11,7 @@ it waits for the operator (replication/own_data.py).
 import asyncio
 import logging
 import shutil
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -37,6 +38,7 @@ MAX_RECENT_REPAIRS = 3
 _POLL_SECONDS = 0.05
 _LINK_SECONDS = 0.2  # to learn which masters are up and which one leads, for the order of the sources
 _REVIEW_SECONDS = 1.0
+_TRANSFER_SECONDS = 1.0  # between two handovers, because the successor may be repairing itself too, and hand back
 # For a state at this index, the native member hands out no entry and asks for no snapshot.
 _BEYOND_ALL_ENTRIES = 1 << 62
 
@@ -50,6 +52,7 @@ class Repair:
         self._settings, self._cluster_id, self._on_problem = settings, cluster_id, on_problem
         self._folder, self._found = settings.data / "state", corrupt.found
         self._leader, self._lost_peers = 0, {member.node for member in settings.members}
+        self._transfer_at = 0.0
         earlier = repairs.read(self._folder)
         self.count = earlier.count + 1 if earlier else 1
         """the recent repairs, with this one"""
@@ -91,7 +94,8 @@ class Repair:
                     raise OSError(f"the disk of {self._settings.data} is full")
                 case raftnode.Note(warning=True):
                     log.warning("%s", event.text)
-        if self._leader == self._settings.node:
+        if self._leader == self._settings.node and time.monotonic() >= self._transfer_at:
+            self._transfer_at = time.monotonic() + _TRANSFER_SECONDS
             node.transfer()
 
     async def _fetch(self, node: raftnode.Node) -> snapshot_fetcher.Fetched:
