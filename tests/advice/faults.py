@@ -9,8 +9,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from msgspec import json
+
 from tests.replication.bad_disks import SmallDisk, small_disk
 from tinysns.local.local_cluster import LocalCluster
+from tinysns.master.repair import MAX_RECENT_REPAIRS
+from tinysns.storage import repairs
 from tinysns.storage.layout import database_in_force
 
 _LISTEN = "import socket; held = socket.create_server(('127.0.0.1', int(argument)))"
@@ -66,6 +70,18 @@ def damaged(file: Path) -> Iterator[None]:
         yield
     finally:
         file.write_bytes(content)
+
+
+@contextmanager
+def repairs_used_up(data: Path) -> Iterator[None]:
+    """Keep the master from repairing a corrupt database by itself."""
+    folder = data / "state" / repairs.FOLDER
+    folder.mkdir()
+    (folder / "repairs.json").write_bytes(json.encode(repairs.Record(MAX_RECENT_REPAIRS, 0, "it was corrupt", "h1")))
+    try:
+        yield
+    finally:
+        repairs.forget(folder.parent)
 
 
 @contextmanager

@@ -52,6 +52,7 @@ def test_a_master_that_has_never_started_since_a_restart_of_all_hosts(operator: 
         with switched_off(cluster, *cluster.names):
             for file in (cluster.folder / "h2/data").rglob("sns.db*"):
                 stack.enter_context(faults.damaged(file))
+            stack.enter_context(faults.repairs_used_up(cluster.folder / "h2/data"))
         stack.callback(cluster.kill_host, "h2")  # no master may open files that are half restored
         damage = Problem(Code.DATA_DAMAGED, "", {"host": "h2"})
         expect(operator, "h2", Role.CANNOT_START, [damage], damage)
