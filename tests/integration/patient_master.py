@@ -5,6 +5,7 @@ As a leader, it compares the members' data so often that every test can show a f
 
 import sys
 
+from tinysns.domain import comparison
 from tinysns.master import process
 from tinysns.master.__main__ import main
 from tinysns.replication import comparer
@@ -17,4 +18,5 @@ if __name__ == "__main__":
     process.STORE_SECONDS = 60.0
     server.LEAVE_SECONDS = 2.0
     comparer.NEW_LEADER_SECONDS = comparer.PASS_PAUSE_SECONDS = 0.5
+    comparison.CPU_SHARE = 0.02
     sys.exit(main(sys.argv[1:]))

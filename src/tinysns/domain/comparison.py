@@ -31,7 +31,7 @@ from typing import NamedTuple
 Cursor = Mapping[str, str]
 """For each unfinished part, the key of its last compared row; empty at its start."""
 
-CPU_SHARE = 0.018  # of a core, for each idle master
+CPU_SHARE = 0.008  # of a core, for each idle master
 _MIN_SPEED = 0.25  # of the comparison on a saturated master, compared with an idle one
 MIN_SLICE_ROWS, FIRST_SLICE_ROWS, MAX_SLICE_ROWS = 256, 8192, 65536  # of all parts together
 _SLICE_CPU_SECONDS = 0.015  # a shorter slice would spend much of its share on calls

@@ -12,7 +12,7 @@ from tinysns.replication.applier import Applier
 from tinysns.storage.checksums import SCAN_PAGES
 from tinysns.storage.state import StateMachine
 
-CPU_SHARE = 0.009  # of a core
+CPU_SHARE = 0.006  # of a core
 MIN_PASS_SECONDS = 10.0
 _MAX_STEP_SECONDS = 0.1  # the next checkpoint waits for a step, also if that waits for the disk
 _MAX_PAUSE_SECONDS = 2.0  # a longer pause earns no longer step
