@@ -4,10 +4,9 @@ import asyncio
 import time
 from pathlib import Path
 
-import grpc
-
 from tests import waiting
 from tests.client.model import Model
+from tests.direct import plain_channel
 from tinysns.client import Client
 from tinysns.domain import events
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster, until
@@ -83,7 +82,7 @@ async def reported_deletions(client: Client, user: str, after_position: int, mas
 
 
 async def _check_follows(address: str, model: Model, users: list[str], tag: str) -> None:
-    async with grpc.aio.insecure_channel(address) as channel:
+    async with plain_channel(address) as channel:
         stub = sns_pb2_grpc.SNSServiceStub(channel)
         info = (await stub.GetFollowerInfo(sns_pb2.Request(), timeout=60)).info
         for user in users:

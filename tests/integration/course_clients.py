@@ -61,7 +61,8 @@ class User:
 
     def __init__(self, interface: Interface, address: str, name: str) -> None:
         self.interface, self.name = interface, name
-        self.channel = grpc.aio.insecure_channel(address, options=(("grpc.use_local_subchannel_pool", 1),))
+        options = (("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0))
+        self.channel = grpc.aio.insecure_channel(address, options)
 
     async def close(self) -> None:
         await self.channel.close()

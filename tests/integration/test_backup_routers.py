@@ -4,9 +4,9 @@ import asyncio
 import socket
 from collections.abc import Callable, Iterable
 
-import grpc
 import pytest
 
+from tests.direct import plain_channel
 from tests.integration.traffic import Traffic
 from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster, until
@@ -66,7 +66,7 @@ async def test_backup_routers_alone_follow_a_failover(service: LocalCluster) -> 
 async def test_a_course_client_may_take_a_backup_router_for_the_server(service: LocalCluster) -> None:
     service.kill("router")
     for backup_router in service.backup_routers.values():
-        async with grpc.aio.insecure_channel(backup_router) as channel:
+        async with plain_channel(backup_router) as channel:
             reply = await sns_pb2_grpc.SNSServiceStub(channel).Login(sns_pb2.Request(username="dora"), timeout=60)
             assert reply.msg in ("Login Successful!", "Welcome Back dora")
 

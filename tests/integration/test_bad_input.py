@@ -9,6 +9,7 @@ from pathlib import Path
 import grpc
 import pytest
 
+from tests.direct import plain_channel
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 from tinysns.wire.v1 import sns_pb2 as v1
@@ -84,7 +85,7 @@ def test_an_invitation_does_not_create_an_existing_member_again(created: Path) -
 
 async def test_bad_messages_are_refused_with_a_reason_and_the_next_call_works(service: LocalCluster) -> None:
     leader = service.masters[await service.leader()]
-    async with grpc.aio.insecure_channel(leader) as channel:
+    async with plain_channel(leader) as channel:
         course = sns_pb2_grpc.SNSServiceStub(channel)
         login = channel.unary_unary("/csce438.SNSService/Login")
         with pytest.raises(grpc.aio.AioRpcError) as broken:

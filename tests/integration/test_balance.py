@@ -14,6 +14,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 import grpc
 import pytest
 
+from tests.direct import plain_channel
 from tests.integration.course_clients import SNS, User
 from tinysns.client import Limits
 from tinysns.client._links import timing
@@ -42,7 +43,7 @@ class RawClients:
 
     async def channel(self, address: str) -> grpc.aio.Channel:
         if address not in self._channels:
-            self._channels[address] = grpc.aio.insecure_channel(address)
+            self._channels[address] = plain_channel(address)
             await self._stack.enter_async_context(self._channels[address])
         return self._channels[address]
 

@@ -7,10 +7,10 @@ from contextlib import AsyncExitStack
 from dataclasses import dataclass, replace
 from typing import Any
 
-import grpc
 import pytest
 
 from tests.course_replies import REPLIES, UNFOLLOW
+from tests.direct import plain_channel
 from tests.integration.course_clients import EDITION2026, MESSENGER, SNS, Interface, User, ask
 from tests.integration.course_scenarios import users
 from tinysns.local.local_cluster import LocalCluster, until
@@ -110,7 +110,7 @@ async def test_timelines_of_all_families_survive_the_death_of_the_leader(service
 
 async def test_the_server_that_was_given_answers_a_ping(service: LocalCluster) -> None:
     for address in (*service.routers, *service.masters.values()):
-        async with grpc.aio.insecure_channel(address) as channel:
+        async with plain_channel(address) as channel:
             await ask(channel, "/csce438.SNSService/Ping")
 
 
@@ -145,5 +145,5 @@ async def test_a_user_with_a_timeline_on_one_router_cannot_log_in_on_another(ser
 async def routed(family: Family, router: str) -> str:
     if not family.path:
         return router
-    async with grpc.aio.insecure_channel(router) as channel:
+    async with plain_channel(router) as channel:
         return family.address(await ask(channel, family.path))

@@ -12,6 +12,7 @@ import grpc
 import pytest
 
 from tests.course_replies import REPLIES
+from tests.direct import plain_channel
 from tests.integration.course_clients import (
     CALL_SECONDS,
     EDITION2026,
@@ -123,7 +124,7 @@ async def test_a_truncated_character_is_replaced_in_every_field(
 
 async def test_the_edition_of_2026_gets_its_replies(address: str) -> None:
     await reply_table(EDITION2026, "2026", address, f"year{next(_numbers)}.")
-    async with grpc.aio.insecure_channel(address) as channel:
+    async with plain_channel(address) as channel:
         assert (await ask(channel, "/csce_dsc.SNSService/Heartbeat")).ByteSize() == 0
 
 

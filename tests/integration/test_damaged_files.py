@@ -6,12 +6,12 @@ import os
 import re
 import subprocess
 import sys
-import urllib.request
 from collections.abc import Callable
 
 import pytest
 
 from tests import waiting
+from tests.direct import urlopen
 from tests.integration.checks import compared_again
 from tests.integration.options import UNPATCHED
 from tests.storage.edits import EDITS, edit
@@ -102,7 +102,7 @@ async def test_an_edited_database_is_named_everywhere_and_is_no_source(
     assert (found["voters_healthy"], found["spare_voters"]) == (True, 1)
     assert (backup.returncode, "differs" in backup.stderr, [*service.folder.glob("*.db")]) == (1, True, [])
     metrics = f"http://{service.hosts[host].metrics['master']}/metrics"
-    with await asyncio.to_thread(urllib.request.urlopen, metrics) as response:
+    with await asyncio.to_thread(urlopen, metrics) as response:
         assert f'tinysns_master_data_differs{{master="{host}",table="posts"}} 1.0' in response.read().decode()
     settings = load(service.folder / "h2/master.toml", MasterSettings)
     sources, reasons = [member for member in settings.members if member.name == host], asyncio.Queue()

@@ -7,6 +7,7 @@ from pathlib import Path
 import grpc
 import pytest
 
+from tests.direct import plain_channel
 from tests.integration.traffic import Traffic
 from tests.replication.bad_disks import failing_disk
 from tinysns.local.local_cluster import LocalCluster, until
@@ -53,7 +54,7 @@ async def lead(service: LocalCluster, name: str) -> None:
 
 async def ended(service: LocalCluster, name: str, pid: int) -> bool:
     """Whether the slave has seen the end of this master, by its own hand."""
-    async with grpc.aio.insecure_channel(service.slaves[name]) as channel:
+    async with plain_channel(service.slaves[name]) as channel:
         status = await slave_pb2_grpc.SlaveStub(channel).GetStatus(slave_pb2.SlaveStatusRequest(), timeout=60)
     if status.master_pid == pid:
         return False

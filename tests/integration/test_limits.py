@@ -7,10 +7,10 @@ from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 
-import grpc
 import pytest
 
 from tests.course.clients import CourseClient
+from tests.direct import plain_channel
 from tests.integration.options import UNPATCHED
 from tinysns.course.held_posts import MAX_TOTAL_HELD_BYTES
 from tinysns.local.local_cluster import LocalCluster, until
@@ -35,7 +35,7 @@ def memory_bytes(service: LocalCluster, process: str) -> int:
 
 @at_both_ports
 async def test_thousands_of_logins_at_once_all_succeed(service: LocalCluster, process: str, tag: str) -> None:
-    async with grpc.aio.insecure_channel(address_of(service, process)) as channel:
+    async with plain_channel(address_of(service, process)) as channel:
         await channel.channel_ready()
         calls = [CourseClient(channel).call("Login", f"{tag}{n}", timeout=300) for n in range(CLIENTS)]
         assert Counter([(await call.code()).name for call in calls]) == {"OK": CLIENTS}
@@ -57,7 +57,7 @@ async def test_clients_that_post_to_full_disks_and_hang_up_fill_neither_memory_n
         return status is not None and "nearly full" in status.problem
 
     await until(refuses_posts, "the disk counts as full")
-    async with grpc.aio.insecure_channel(address_of(service, process)) as channel:
+    async with plain_channel(address_of(service, process)) as channel:
         await CourseClient(channel).ask("Login", "ann")
         start = channel.stream_stream("/csce438.SNSService/Timeline", Message.SerializeToString)
         before_bytes = memory_bytes(service, process)

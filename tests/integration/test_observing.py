@@ -8,7 +8,6 @@ import sys
 import time
 import urllib.error
 import urllib.parse
-import urllib.request
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -17,6 +16,7 @@ from typing import Any
 import pytest
 import yaml
 
+from tests.direct import urlopen
 from tinysns.client import Definite
 from tinysns.local.local_cluster import LocalCluster, until
 from tinysns.local.ports import free_ports
@@ -58,7 +58,7 @@ def prometheus(told: dict[str, str], tmp_path: Path) -> Iterator[str]:
 
 
 def get(address: str, path: str = "metrics", **query: str) -> str:
-    with urllib.request.urlopen(f"http://{address}/{path}?{urllib.parse.urlencode(query)}", timeout=60) as answer:
+    with urlopen(f"http://{address}/{path}?{urllib.parse.urlencode(query)}", timeout=60) as answer:
         return str(answer.read().decode())
 
 

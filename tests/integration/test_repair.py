@@ -9,7 +9,6 @@ import re
 import shutil
 import subprocess
 import sys
-import urllib.request
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -18,6 +17,7 @@ import grpc
 import pytest
 
 from tests import waiting
+from tests.direct import plain_channel, urlopen
 from tests.integration.checks import compared_again, digests_agree, status_of
 from tests.integration.trusting_master import TRUSTING_MASTER
 from tinysns.cli import why
@@ -92,7 +92,7 @@ async def corrupt_and_read(service: LocalCluster, host: str, damage=flip_a_digit
         await client.user("bob").unfollow("ann"), await client.user("bob").follow("ann")  # empties SQLite's caches
     settings = load(service.folder / host / "master.toml", MasterSettings)
     as_peer = opener(settings.tls, MASTER)(settings.me.inner or settings.me.address)
-    async with as_peer if read is read_a_snapshot else grpc.aio.insecure_channel(service.masters[host]) as channel:
+    async with as_peer if read is read_a_snapshot else plain_channel(service.masters[host]) as channel:
         with pytest.raises(grpc.aio.AioRpcError) as failure:
             await read(channel)
     assert failure.value.code() == grpc.StatusCode.UNAVAILABLE  # so that stubs retry on another master
@@ -122,7 +122,7 @@ async def sns(service: LocalCluster, host: str, *words: object) -> "subprocess.C
 
 async def metrics_of(service: LocalCluster, host: str) -> str:
     url = f"http://{service.hosts[host].metrics['master']}/metrics"
-    with await asyncio.to_thread(urllib.request.urlopen, url) as response:
+    with await asyncio.to_thread(urlopen, url) as response:
         return response.read().decode()
 
 

@@ -7,10 +7,10 @@ import signal
 from collections.abc import Callable
 from hashlib import sha256
 
-import grpc
 import pytest
 
 from bench.stub import channel_to
+from tests.direct import plain_channel
 from tests.integration.course_clients import SNS, User
 from tests.integration.methods import certified
 from tests.integration.options import QUICK_ELECTIONS
@@ -142,7 +142,7 @@ async def test_sign_up_verification_and_revoking_fail_closed(service: LocalClust
 
 async def flood_with_keys(master: str, user: str) -> None:
     """Begin more sessions than level 5 keeps."""
-    async with grpc.aio.insecure_channel(master) as channel:
+    async with plain_channel(master) as channel:
         stream = SnsStub(channel).Writes()
         for _ in range(MAX_SESSIONS // MAX_MESSAGE_COMMANDS + 2):
             sessions = (random.getrandbits(64) | 1 for _ in range(MAX_MESSAGE_COMMANDS))

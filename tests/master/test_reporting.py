@@ -7,6 +7,7 @@ import grpc
 import pytest
 
 from tests import certificates
+from tests.direct import plain_channel
 from tests.waiting import until
 from tinysns.domain.advice import with_remedy
 from tinysns.local.ports import free_ports
@@ -58,7 +59,7 @@ async def test_a_router_that_is_away_is_no_problem_of_certificates() -> None:
 
     def counted(to: str) -> grpc.aio.Channel:
         opened.append(to)
-        return grpc.aio.insecure_channel(to)
+        return plain_channel(to)
 
     address = f"127.0.0.1:{free_ports(1)[0]}"
     links, tasks = RouterLinks([address], counted, router_pb2.Message, tls=True), Tasks(print)

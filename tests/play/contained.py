@@ -11,8 +11,7 @@ import sys
 import urllib.request
 from pathlib import Path
 
-import grpc
-
+from tests.direct import plain_channel
 from tinysns.client import Client
 from tinysns.local.local_cluster import HOWEVER_SLOW
 from tinysns.rpc import calls
@@ -30,7 +29,7 @@ def ports_on_all_addresses() -> list[int]:
 
 async def named_by(router: str) -> set[str]:
     """Return all addresses that a router gives to a program outside, which calls it at 127.0.0.1."""
-    async with grpc.aio.insecure_channel(router.replace("127.0.0.1", OUTER_ADDRESS)) as channel:
+    async with plain_channel(router.replace("127.0.0.1", OUTER_ADDRESS)) as channel:
         route = await calls.route(channel)(router_pb2.RouteRequest(router=router))
         known = await calls.known_masters(channel)(router_pb2.MastersRequest(router=router))
         available = router_pb2.Response.FromString(await channel.unary_unary("/tinysns.v1.Router/GetAvailable")(b""))

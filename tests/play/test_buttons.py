@@ -18,6 +18,7 @@ from typing import Any
 
 import pytest
 
+from tests.direct import urlopen
 from tests.play.running import Playground, watch
 from tests.waiting import wait_until
 from tinysns.cli import status_table, why
@@ -38,7 +39,7 @@ class Page:
 
     def __init__(self, address: str) -> None:
         self._address = address
-        views = (json.loads(line[6:]) for line in urllib.request.urlopen(f"{address}live") if line.strip())
+        views = (json.loads(line[6:]) for line in urlopen(f"{address}live") if line.strip())
         self.view = next(views)
         self.replays: list[dict[str, Any]] = []
         threading.Thread(target=self._read, args=(views,), daemon=True).start()
@@ -53,7 +54,7 @@ class Page:
     def send(self, path: str, order: dict[str, Any]) -> None:
         """Return once the view is newer than the order."""
         origin = {"Origin": self._address.rsplit("/", 2)[0]}
-        urllib.request.urlopen(urllib.request.Request(self._address + path, json.dumps(order).encode(), origin)).close()
+        urlopen(urllib.request.Request(self._address + path, json.dumps(order).encode(), origin)).close()
         sent_at = time.time()
 
         def is_new() -> None:

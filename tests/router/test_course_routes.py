@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager
 import grpc
 import pytest
 
+from tests.direct import plain_channel
 from tests.router.support import new_routing, report
 from tests.service.support import fails
 from tinysns.router import course_routes
@@ -44,7 +45,7 @@ async def served(masters: int = 3, to: str = PROXY, listen: str = ROUTERS[1]) ->
     server.add_generic_rpc_handlers([*course_routes.handlers(routing, Addresses(routing.settings))])
     port = server.add_insecure_port("127.0.0.1:0")
     await server.start()
-    async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:
+    async with plain_channel(f"127.0.0.1:{port}") as channel:
         yield Served(channel, routing)
     await server.stop(0)
 

@@ -17,14 +17,16 @@ import pytest
 from grpc_health.v1 import health_pb2
 
 from tests import waiting
+from tests.direct import plain_channel
 from tests.namespaces import unshare
 from tinysns.local.local_cluster import until
 from tinysns.local.ports import free_ports
 from tinysns.rpc import lost_hosts
 from tinysns.rpc import server as rpc_server
+from tinysns.rpc.budget import MAX_RECEIVED_BYTES
 from tinysns.rpc.callers import ANYBODY
 from tinysns.rpc.channels import Options
-from tinysns.rpc.server import MAX_RECEIVED_BYTES, Server, keepalive
+from tinysns.rpc.server import Server, keepalive
 from tinysns.runtime.errors import CannotStart
 
 CALLERS = dict.fromkeys(("/test.Test/Stream", "/test.Test/Wait"), ANYBODY)
@@ -68,7 +70,7 @@ class BlackHole:
 
 @asynccontextmanager
 async def stream_through(hole: BlackHole) -> AsyncIterator[grpc.aio.StreamStreamCall]:
-    async with grpc.aio.insecure_channel(f"127.0.0.1:{await hole.start()}") as channel:
+    async with plain_channel(f"127.0.0.1:{await hole.start()}") as channel:
         call = channel.stream_stream("/test.Test/Stream")()
         await call.write(b"hello")
         await call.initial_metadata()
@@ -102,7 +104,7 @@ async def test_a_connection_has_a_short_send_queue_from_its_start(monkeypatch: p
         await reader.read(1)
         limits = []
         for descriptor in os.listdir("/proc/self/fd"):
-            with suppress(OSError), lost_hosts._borrowed(int(descriptor)) as connection:
+            with suppress(OSError), lost_hosts.borrowed(int(descriptor)) as connection:
                 if connection.getpeername() and connection.getsockname()[1:2] == (port,):
                     limits.append(connection.getsockopt(socket.IPPROTO_TCP, lost_hosts.TCP_NOTSENT_LOWAT))
         writer.close()
@@ -163,8 +165,8 @@ async def test_calls_beyond_the_limit_of_a_port_are_refused_at_once(monkeypatch:
 
     async with (
         serving("Wait", grpc.unary_unary_rpc_method_handler(wait), 2) as ports,
-        grpc.aio.insecure_channel(f"127.0.0.1:{ports[0]}") as one,
-        grpc.aio.insecure_channel(f"127.0.0.1:{ports[1]}") as other,
+        plain_channel(f"127.0.0.1:{ports[0]}") as one,
+        plain_channel(f"127.0.0.1:{ports[1]}") as other,
     ):
         calls = [asyncio.ensure_future(one.unary_unary("/test.Test/Wait")(b"", timeout=60)) for _ in range(3)]
         (refused,), _ = await asyncio.wait(calls, return_when=asyncio.FIRST_COMPLETED)
@@ -191,7 +193,7 @@ async def test_a_burst_of_calls_is_served_up_to_the_limit_and_refused_beyond_it(
 
     async with (
         serving("Wait", grpc.unary_unary_rpc_method_handler(wait)) as (port,),
-        grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel,
+        plain_channel(f"127.0.0.1:{port}") as channel,
     ):
         await channel.channel_ready()
         start = channel.unary_unary("/test.Test/Wait")
@@ -210,7 +212,7 @@ async def test_an_oversized_message_ends_its_call() -> None:
 
     async with (
         serving("Wait", grpc.unary_unary_rpc_method_handler(size)) as (port,),
-        grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel,
+        plain_channel(f"127.0.0.1:{port}") as channel,
     ):
         call = channel.unary_unary("/test.Test/Wait")
         assert await call(bytes(MAX_RECEIVED_BYTES), timeout=60) == str(MAX_RECEIVED_BYTES).encode()
@@ -253,7 +255,7 @@ async def test_a_server_does_not_buffer_messages_that_it_has_not_read() -> None:
 
     async with (
         serving("Stream", grpc.stream_stream_rpc_method_handler(stream)) as (port,),
-        grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel,
+        plain_channel(f"127.0.0.1:{port}") as channel,
         asyncio.timeout(120),
     ):
         call, written = channel.stream_stream("/test.Test/Stream")(), 0
@@ -290,7 +292,7 @@ async def test_a_write_to_a_client_that_has_left_logs_nothing(caplog: pytest.Log
 
     async with (
         serving("Stream", grpc.unary_stream_rpc_method_handler(stream)) as (port,),
-        grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel,
+        plain_channel(f"127.0.0.1:{port}") as channel,
     ):
         assert await channel.unary_stream("/test.Test/Stream")(b"").code() is grpc.StatusCode.UNAVAILABLE
     assert not caplog.records
@@ -302,7 +304,7 @@ async def test_an_unexpected_error_is_logged_with_its_traceback(caplog: pytest.L
 
     async with (
         serving("Wait", grpc.unary_unary_rpc_method_handler(handler_with_a_bug)) as (port,),
-        grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel,
+        plain_channel(f"127.0.0.1:{port}") as channel,
     ):
         assert await channel.unary_unary("/test.Test/Wait")(b"").code() is grpc.StatusCode.UNKNOWN
     assert "in handler_with_a_bug" in caplog.text
@@ -317,7 +319,7 @@ async def test_calls_that_fail_with_the_same_error_give_grpc_one_each(caplog: py
 
     async with (
         serving("Wait", grpc.unary_unary_rpc_method_handler(handler_with_a_shared_error)) as (port,),
-        grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel,
+        plain_channel(f"127.0.0.1:{port}") as channel,
     ):
         for _ in range(2):
             assert await channel.unary_unary("/test.Test/Wait")(b"").code() is grpc.StatusCode.UNKNOWN

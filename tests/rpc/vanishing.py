@@ -15,7 +15,7 @@ from tinysns.rpc.callers import ANYBODY
 ADDRESS = "127.0.0.1:5000"
 CLIENT = f"""
 import grpc
-list(grpc.insecure_channel({ADDRESS!r}).unary_stream("/test.Test/Stream")(b""))
+list(grpc.insecure_channel({ADDRESS!r}, [("grpc.enable_http_proxy", 0)]).unary_stream("/test.Test/Stream")(b""))
 """
 SECONDS = rpc_server.VANISHED_SECONDS = 4.0
 

@@ -43,7 +43,7 @@ async def main(_):
     (port,) = free_ports(1)
     server = Server()
     await server.start([f"127.0.0.1:{port}"], ())
-    async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:
+    async with grpc.aio.insecure_channel(f"127.0.0.1:{port}", [("grpc.enable_http_proxy", 0)]) as channel:
         for request in [b"\\xff", b""] * 20:
             try:
                 await channel.unary_unary("/grpc.health.v1.Health/Check")(request)
@@ -86,7 +86,8 @@ async def main(_):
     (port,) = free_ports(1)
     server = Server()
     await server.start([f"127.0.0.1:{port}"], ())
-    async with grpc.aio.insecure_channel(f"127.0.0.1:{port}", [("grpc.http2.bdp_probe", 0)]) as channel:
+    options = [("grpc.http2.bdp_probe", 0), ("grpc.enable_http_proxy", 0)]
+    async with grpc.aio.insecure_channel(f"127.0.0.1:{port}", options) as channel:
         start = channel.unary_stream("/grpc.health.v1.Health/Check")  # as a stream, the response stays unread
         for _ in range(1000):
             answered.clear()

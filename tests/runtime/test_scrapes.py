@@ -9,13 +9,13 @@ import re
 import socket
 import struct
 import threading
-import urllib.request
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
+from tests.direct import urlopen
 from tinysns.local.ports import free_ports
 from tinysns.runtime import metrics, scrapes
 
@@ -39,7 +39,7 @@ async def test_one_thread_answers_despite_many_idle_connections(monkeypatch: pyt
         connection.close()
 
     def scrape() -> str:
-        with urllib.request.urlopen(f"http://{address}/metrics", timeout=60) as answer:
+        with urlopen(f"http://{address}/metrics", timeout=60) as answer:
             return str(answer.read().decode())
 
     # One thread serves the port, and the other one runs `scrape`.
@@ -73,7 +73,7 @@ async def test_an_early_disconnect_leaves_no_traceback(
             socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0)
         )  # `close` then sends a reset
         connection.close()
-    await asyncio.to_thread(lambda: urllib.request.urlopen(f"http://{address}/metrics", timeout=60).close())
+    await asyncio.to_thread(lambda: urlopen(f"http://{address}/metrics", timeout=60).close())
     # Five scrapes have failed, but the log has only the first.
     assert [record.getMessage().partition(":")[0] for record in caplog.records] == ["a scrape failed"]
     assert "Traceback" not in capfd.readouterr().err
@@ -94,7 +94,7 @@ async def test_while_the_event_loop_hangs_prometheus_gets_the_figures_of_the_pro
     scrapes.serve(address, read)
 
     def scrape() -> str:
-        with urllib.request.urlopen(f"http://{address}/metrics", timeout=60) as answer:
+        with urlopen(f"http://{address}/metrics", timeout=60) as answer:
             return str(answer.read().decode())
 
     with ThreadPoolExecutor(1) as thread:

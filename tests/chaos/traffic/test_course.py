@@ -7,9 +7,11 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import grpc
+import pytest
 
 from chaos.records.history import read_course
 from chaos.traffic.course_clients import CourseClient
+from tests.direct import dead_proxy
 from tinysns.wire.csce438 import sns_pb2, sns_pb2_grpc
 
 Context = grpc.aio.ServicerContext
@@ -58,7 +60,11 @@ async def test_a_client_records_every_delivery_but_measures_only_new_posts(tmp_p
     assert [number for number, _ in history.received_ns] == [2, 3]
 
 
-async def test_a_disconnected_client_returns_to_its_router(tmp_path: Path) -> None:
+async def test_a_disconnected_client_returns_to_its_router_and_uses_no_proxy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for name, value in dead_proxy().items():
+        monkeypatch.setenv(name, value)
     first, backup = Router(), Router()
     await first.server.start()
     await backup.server.start()
