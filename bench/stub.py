@@ -8,6 +8,7 @@ import grpc
 from bench.checkout import ROOT
 
 OPTIONS = {
+    "grpc.enable_http_proxy": 0,
     "grpc.max_reconnect_backoff_ms": 500,
     "grpc.per_rpc_retry_buffer_size": 2_000_000,
     "grpc.keepalive_time_ms": 6000,

@@ -26,8 +26,9 @@ if _version_not_supported:
 
 
 class SnsStub:
-    """Every master accepts every call. Use proto/service_config.json for failover and retries (docs/grpc.md). A call
-    without a deadline waits up to 10 s for a leader.
+    """Every master accepts every call. Use proto/service_config.json for failover, and retry until your deadline
+    (docs/grpc.md): a master waits out an election, but once it has given up on finding a leader, it fails calls at once
+    with UNAVAILABLE. It also fails a call without a deadline that has waited for 10 s.
 
     Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. For 24 hours, calls with
     the same key and arguments take effect once, and get the same reply or rejection from every master. Only NO_SPACE, and
@@ -123,8 +124,9 @@ class SnsStub:
 
 
 class SnsServicer:
-    """Every master accepts every call. Use proto/service_config.json for failover and retries (docs/grpc.md). A call
-    without a deadline waits up to 10 s for a leader.
+    """Every master accepts every call. Use proto/service_config.json for failover, and retry until your deadline
+    (docs/grpc.md): a master waits out an election, but once it has given up on finding a leader, it fails calls at once
+    with UNAVAILABLE. It also fails a call without a deadline that has waited for 10 s.
 
     Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. For 24 hours, calls with
     the same key and arguments take effect once, and get the same reply or rejection from every master. Only NO_SPACE, and
@@ -367,8 +369,9 @@ def add_SnsServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class Sns:
-    """Every master accepts every call. Use proto/service_config.json for failover and retries (docs/grpc.md). A call
-    without a deadline waits up to 10 s for a leader.
+    """Every master accepts every call. Use proto/service_config.json for failover, and retry until your deadline
+    (docs/grpc.md): a master waits out an election, but once it has given up on finding a leader, it fails calls at once
+    with UNAVAILABLE. It also fails a call without a deadline that has waited for 10 s.
 
     Each unary write needs a `key`, its idempotency key: a new random text, such as a UUID. For 24 hours, calls with
     the same key and arguments take effect once, and get the same reply or rejection from every master. Only NO_SPACE, and
