@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from tinysns.domain import names, writes
-from tinysns.rpc import channels, raw, server
+from tinysns.rpc import budget, channels, raw, server
 from tinysns.rpc.server import MAX_CONNECTIONS
 from tinysns.service.timelines import feed
 from tinysns.storage import ticks
@@ -15,7 +15,7 @@ ROOT = Path(__file__).parents[1]
 def test_the_limits_of_clients_have_the_values_of_the_code() -> None:
     section = (ROOT / "docs/grpc.md").read_text().partition("## Limits")[2]
     assert dict(re.findall(r"(?m)^\| (.+) \| (\d.*) \|$", section)) == {
-        "a message to a server": f"{server.MAX_RECEIVED_BYTES >> 20} MiB",
+        "a message to a server": f"{budget.MAX_RECEIVED_BYTES >> 20} MiB",
         "a reply to `List`": f"{channels.MAX_MESSAGE_BYTES >> 20} MiB",
         "texts in one `Post`": f"{names.MAX_BATCH_POSTS:,}",
         "their size together": f"{names.MAX_BATCH_BYTES >> 10:,} KiB",

@@ -28,7 +28,7 @@ from tinysns.domain.writes import (
     Write,
     check_write,
 )
-from tinysns.rpc.server import MAX_RECEIVED_BYTES
+from tinysns.rpc.budget import MAX_RECEIVED_BYTES
 from tinysns.storage.state import StateMachine
 from tinysns.wire.v1 import sns_pb2
 

@@ -22,6 +22,7 @@ from tinysns.course.backend import Service
 from tinysns.course.held_posts import HeldPosts, PostPool
 from tinysns.course.interfaces import Interface
 from tinysns.domain.names import Refused, check_name, check_texts
+from tinysns.rpc import budget
 from tinysns.rpc.failures import CallFailed, unknown_user
 from tinysns.rpc.raw import Context, receive, receive_first
 from tinysns.runtime.tasks import Tasks, result_of
@@ -101,10 +102,10 @@ class Streams:
             finally:  # gRPC cannot end a call while it sends the headers
                 await asyncio.gather(headers, return_exceptions=True)
             for message in backlog:
-                await context.write(message)
+                await budget.write(context, message)
             async for batch in batches:
                 for message in batch:
-                    await context.write(message)
+                    await budget.write(context, message)
 
 
 async def _read(interface: Interface, user: str, posts: HeldPosts, context: Context) -> None:

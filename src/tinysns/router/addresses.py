@@ -12,8 +12,9 @@ The private IP ranges cannot decide this: behind a port forwarder, an outside cl
 from collections.abc import Callable
 from typing import TypeAlias
 
-from tinysns.rpc.callers import host_of, peer_host
+from tinysns.rpc.callers import peer_host
 from tinysns.rpc.failures import AnyContext
+from tinysns.rpc.sockets import host_of
 from tinysns.rpc.tls import came_over_tls
 from tinysns.runtime.settings import RouterSettings
 

@@ -26,6 +26,7 @@ from tinysns.domain.writes import Answer, Write
 from tinysns.router.course_messages import CourseMessages, MessageOf
 from tinysns.router.policy import Routing
 from tinysns.rpc import calls
+from tinysns.rpc.budget import claim_for_replies
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MANY_CALLS
 from tinysns.rpc.failures import CallFailed, passed_on
@@ -96,6 +97,8 @@ class Proxy:
         await self.connect()
         cursor = Cursor(TimelineRequest(user=user, newest=newest, backlog=True))
         subscription = Subscription(self._picker, self._waits.waiting("a timeline"), cursor, (), "")
+        claim = claim_for_replies()  # for the queue, and for the messages that the stream is sending
+        subscription.on_queued = lambda size_bytes: claim.set(claim.size_bytes + size_bytes)
         self._count_timelines(1)
         is_backlog = True
         try:
@@ -105,17 +108,19 @@ class Proxy:
                         return
                     await subscription.changed()
                     continue
-                messages = self._messages.of(*unread, message_of)
+                messages, size_bytes = self._messages.of(*unread, message_of), len(unread[0])
                 if is_backlog:
                     messages.reverse()
                     is_backlog = False
                 del unread
                 yield messages
                 messages.clear()  # they are sent, and an idle stream must not keep them
+                claim.set(claim.size_bytes - size_bytes)
         except Definite as e:
             raise _error_of_master(e) from None
         finally:
             subscription.close()
+            claim.set(0)
             self._count_timelines(-1)
 
     def _count_timelines(self, change: int) -> None:

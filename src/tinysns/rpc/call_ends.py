@@ -1,4 +1,4 @@
-"""Surround each call of a server, so that an error ends it with a status and leaves nothing behind.
+"""Surround each call of a server, so that it stays within the budget (budget.py), and an error ends it with a status.
 
     the handler                                 the call
     raises CallFailed                           ends with that status, which is definite by default
@@ -22,8 +22,10 @@ from typing import Any, TypeAlias
 import grpc
 from google.protobuf.message import DecodeError
 
+from tinysns.rpc.budget import MAX_RECEIVED_BYTES, SHORT_BYTES, Budget, Call, wait_in_time
 from tinysns.rpc.failures import AnyContext, CallFailed
-from tinysns.rpc.raw import malformed
+from tinysns.rpc.raw import malformed, receive
+from tinysns.rpc.room import Claim
 from tinysns.runtime.garbage import drop_tracebacks
 
 Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
@@ -31,12 +33,14 @@ Serve: TypeAlias = Callable[[Any, AnyContext], Any]
 
 
 class CallEnds(grpc.aio.ServerInterceptor):
-    """The first interceptor of a port, which surrounds all others."""
+    """The first interceptor of a port, which surrounds all others. They run only for the first call of each method."""
 
     def __init__(self) -> None:
-        self.accepted_calls = 0
-        self.begun_calls = 0
-        """the accepted calls whose handler has begun"""
+        self.budget = Budget()
+        self.accepted_calls = self.open_calls = 0
+        self.dead_calls = 0
+        """the accepted calls whose caller had left before their request was read"""
+        self._handlers: dict[str, Handler] = {}  # by method
 
     async def intercept_service(
         self,
@@ -44,21 +48,73 @@ class CallEnds(grpc.aio.ServerInterceptor):
         handler_call_details: grpc.HandlerCallDetails,
     ) -> "Handler | None":
         self.accepted_calls += 1
-        handler = await continuation(handler_call_details)
-        if handler is None:
-            self.begun_calls += 1  # gRPC's own handler ends it
-            return None
-        parse = handler.request_deserializer and partial(_parse, handler.request_deserializer)
-        serve = partial(self._begin, function_of(handler))
-        if handler.request_streaming:
-            return replaced(handler, partial(serve, None), parse)
-        return replaced(handler, partial(serve, parse), None)  # gRPC would parse it before the handler begins
+        method = handler_call_details.method
+        if method not in self._handlers and (handler := await continuation(handler_call_details)):
+            self._handlers[method] = self._surrounded(handler)
+        return self._handlers.get(method)
 
-    async def _begin(
-        self, serve: Serve, parse: Callable[[bytes], Any] | None, request: Any, context: AnyContext
+    def _surrounded(self, handler: Handler) -> Handler:
+        """Make each method take a stream, because gRPC would receive a single request before there is room for it."""
+        parse = handler.request_deserializer and partial(_parse, handler.request_deserializer)
+        make = (
+            grpc.stream_stream_rpc_method_handler
+            if handler.response_streaming
+            else grpc.stream_unary_rpc_method_handler
+        )
+        if handler.request_streaming:
+            serve = partial(_serve_stream, function_of(handler))
+            return make(partial(self._serve, serve), parse, handler.response_serializer)
+        serve = partial(self._serve_single, function_of(handler), parse)
+        return make(partial(self._serve, serve), None, handler.response_serializer)
+
+    async def _serve(
+        self, serve: Callable[[Call, Any, AnyContext], Awaitable[Any]], requests: Any, context: AnyContext
     ) -> Any:
-        self.begun_calls += 1
-        return await _serve(serve, parse, request, context)
+        self.open_calls += 1
+        try:
+            try:
+                return await serve(Call(self.budget, context.peer()), requests, context)
+            except CallFailed as e:
+                await e.end(context, definite=True)
+        except grpc.aio.InternalError as e:
+            _drop_when_call_has_ended(e)
+            context.set_code(grpc.StatusCode.UNAVAILABLE)  # if the client is still there, it must not see a success
+        except (grpc.aio.BaseError, asyncio.CancelledError) as e:  # gRPC knows these, such as that of an abort
+            _drop_when_call_has_ended(e)
+            raise
+        except Exception as e:  # other calls can share this error, so gRPC gets one that only this call has
+            own = RuntimeError(f"{type(e).__name__}: {e}")
+            _drop_when_call_has_ended(own)
+            raise own from e
+        finally:
+            self.open_calls -= 1
+        return None
+
+    async def _serve_single(
+        self, serve: Serve, parse: Callable[[bytes], Any] | None, call: Call, _: object, context: AnyContext
+    ) -> Any:
+        claim, raw = Claim(self.budget.requests, call.peer, awaits_peer=True), None
+        try:
+            if not claim.try_set(MAX_RECEIVED_BYTES):
+                await wait_in_time(claim, MAX_RECEIVED_BYTES, context, definite=False)  # gRPC may have sent it before
+            if (raw := await receive(context)) is None:
+                raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "NO_REQUEST", "the call has no request; send one")
+            claim.awaits_peer = False
+            claim.set(len(raw) if len(raw) > SHORT_BYTES else 0)
+            return await call.with_room(partial(serve, parse(raw) if parse else raw, context), context)
+        finally:
+            claim.set(0)
+            self.dead_calls += raw is None
+
+
+async def _serve_stream(serve: Serve, _: Call, requests: Any, context: AnyContext) -> Any:
+    serving = serve(requests, context)
+    if not inspect.isasyncgen(serving):
+        return await serving
+    async with aclosing(serving):  # gRPC's own service for reflection is a generator
+        async for response in serving:
+            await context.write(response)
+    return None
 
 
 def function_of(handler: Handler) -> Serve:
@@ -81,30 +137,6 @@ def _parse(parse: Callable[[bytes], Any], data: bytes) -> Any:
         return parse(data)
     except DecodeError:
         raise malformed("the request of this method") from None
-
-
-async def _serve(serve: Serve, parse: Callable[[bytes], Any] | None, request: Any, context: AnyContext) -> Any:
-    try:
-        try:
-            serving = serve(parse(request) if parse else request, context)
-            if not inspect.isasyncgen(serving):
-                return await serving
-            async with aclosing(serving):  # gRPC's own service for reflection is a generator
-                async for response in serving:
-                    await context.write(response)
-        except CallFailed as e:
-            await e.end(context, definite=True)
-    except grpc.aio.InternalError as e:
-        _drop_when_call_has_ended(e)
-        context.set_code(grpc.StatusCode.UNAVAILABLE)  # if the client is still there, it must not see a success
-    except (grpc.aio.BaseError, asyncio.CancelledError) as e:  # gRPC knows these, such as that of an abort
-        _drop_when_call_has_ended(e)
-        raise
-    except Exception as e:  # other calls can share this error, so gRPC gets one that only this call has
-        own = RuntimeError(f"{type(e).__name__}: {e}")
-        _drop_when_call_has_ended(own)
-        raise own from e
-    return None
 
 
 def _drop_when_call_has_ended(error: BaseException) -> None:

@@ -20,6 +20,7 @@ from tinysns import wire
 from tinysns.domain.writes import KINDS
 from tinysns.rpc.call_ends import Handler, function_of, replaced
 from tinysns.rpc.failures import AnyContext, CallFailed, abort
+from tinysns.rpc.sockets import host_of
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, holder
 from tinysns.runtime.log_limit import LogLimit
 
@@ -141,10 +142,3 @@ def peer_host(context: AnyContext) -> ipaddress.IPv4Address | ipaddress.IPv6Addr
     if kind == "unknown":
         raise CallFailed(grpc.StatusCode.CANCELLED, "CANCELLED", "the call ended before the server could accept it")
     return host_of(unquote(address)) if kind != "unix" else None
-
-
-def host_of(address: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
-    """Return the IP address in "10.0.0.1:3011" or "[::1]:3011"."""
-    host = ipaddress.ip_address(address.rpartition(":")[0].strip("[]"))
-    mapped = host.ipv4_mapped if host.version == 6 else None
-    return mapped or host

@@ -12,10 +12,11 @@ import asyncio
 import os
 import socket
 import struct
-from collections.abc import Collection, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Collection
+from contextlib import suppress
 
 from tinysns.rpc.channels import Options
+from tinysns.rpc.sockets import borrowed, descriptors
 
 MAX_UNSENT_BYTES = 64 * 1024  # in the kernel, for one connection: 2 s at 256 kbit/s
 
@@ -24,7 +25,6 @@ _PING_MS = 3_600_000  # without any pings, gRPC would set no TCP_USER_TIMEOUT
 _KERNEL_DEFAULT = 0
 _LOST_PROBES = 2
 _CHECKS_PER_TIMEOUT = 4
-_DESCRIPTORS_PER_TURN = 100  # about a millisecond of the event loop
 TCP_NOTSENT_LOWAT = 25  # of Linux; the `socket` of a portable Python, such as that of conda-forge, lacks the name
 # From struct tcp_info in linux/tcp.h: tcpi_probes, tcpi_unacked, tcpi_last_data_sent, tcpi_snd_wnd.
 _TCP_INFO = struct.Struct("=3xB20xI16xI180xI")
@@ -45,41 +45,25 @@ def limit_unsent_bytes(ports: Collection[int]) -> None:
     Linux would queue megabytes. On a slow line, pings and answers would then be late, as if a host were lost.
     """
     for descriptor in os.listdir("/proc/self/fd"):
-        with suppress(OSError), _borrowed(int(descriptor)) as listener:  # most are no sockets
+        with suppress(OSError), borrowed(int(descriptor)) as listener:  # most are no sockets
             if listener.family in (socket.AF_INET, socket.AF_INET6) and listener.getsockname()[1] in ports:
                 listener.setsockopt(socket.IPPROTO_TCP, TCP_NOTSENT_LOWAT, MAX_UNSENT_BYTES)
 
 
 async def watch_connections(ports: Collection[int], seconds: float) -> None:
-    """Make each connection to `ports` end within `3 * seconds` after the loss of its client's host. Never return.
-
-    gRPC does not expose its sockets, so this looks at all descriptors of the process.
-    """
+    """Make each connection to `ports` end within `3 * seconds` after the loss of its client's host. Never return."""
     while True:
         await asyncio.sleep(seconds / _CHECKS_PER_TIMEOUT)
-        with suppress(OSError):  # no descriptor is free for the listing
-            for count, descriptor in enumerate(os.listdir("/proc/self/fd"), 1):
-                _check(int(descriptor), ports, seconds)
-                if count % _DESCRIPTORS_PER_TURN == 0:
-                    await asyncio.sleep(0)
+        async for descriptor in descriptors():
+            _check(descriptor, ports, seconds)
 
 
 def _check(descriptor: int, ports: Collection[int], seconds: float) -> None:
-    with suppress(OSError), _borrowed(descriptor) as connection:  # not a TCP connection, or closed since the listing
+    with suppress(OSError), borrowed(descriptor) as connection:  # not a TCP connection, or closed since the listing
         info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TCP_INFO.size)
         if connection.getpeername() and connection.getsockname()[1] in ports:
             _keep_alive(connection, seconds)
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _timeout_ms(info, seconds))
-
-
-@contextmanager
-def _borrowed(descriptor: int) -> Iterator[socket.socket]:
-    """Provide the socket itself: closing a duplicate of SQLite's file would release its locks. Raise OSError."""
-    borrowed = socket.socket(fileno=descriptor)
-    try:
-        yield borrowed
-    finally:
-        borrowed.detach()
 
 
 def _keep_alive(connection: socket.socket, seconds: float) -> None:

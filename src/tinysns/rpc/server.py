@@ -1,12 +1,7 @@
 """Create the gRPC ports of all processes, with health checks, reflection and limits.
 
-Some limits apply to each call or stream. Only MAX_CALLS limits their sum, so a crowd can use up the memory of a server:
-
-    an idle call                                 30 KiB
-    a course timeline whose post waits for room  30 KiB, this post, and up to 64 KiB that gRPC has received
-    a course timeline that is not read           up to 1 MiB of long posts in its router, and as much in a master
-    a call that sends long messages              up to 1 MiB, until the server has read the message
-    a call that does not read its answer         that answer: up to 4 MiB for a list
+budget.py limits the memory of long messages, and evictions.py enforces that. The limits below bound the rest, which
+grows with the number of calls and connections. docs/figures.md has the sum.
 """
 
 import asyncio
@@ -23,9 +18,11 @@ from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
 from tinysns.rpc.bearer import MAX_TOKEN_CHARACTERS
+from tinysns.rpc.budget import MAX_RECEIVED_BYTES, MAX_WAIT_SECONDS, SHORT_BYTES
 from tinysns.rpc.call_ends import CallEnds, Handler
 from tinysns.rpc.callers import CALLERS, Guard
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, Options
+from tinysns.rpc.evictions import Evictions
 from tinysns.rpc.lost_hosts import limit_unsent_bytes, ping_options, watch_connections
 from tinysns.rpc.tls import server_credentials
 from tinysns.runtime.access import no_port
@@ -36,12 +33,9 @@ from tinysns.runtime.tasks import Tasks
 # Concurrent calls on one port. Further calls end with RESOURCE_EXHAUSTED. A client has one for its timelines, and
 # one while it writes. An idle call takes 30 KiB.
 MAX_CALLS = 30_000
-# Calls that Python has yet to accept or refuse. A port has such a queue for each registered method, and one for all
-# others. Further calls fail with CANCELLED; that takes a flood.
-MAX_WAITING_CALLS = 100_000
-# Fits the largest batch of posts (domain/names.py) in its encoded form. A call with a longer message fails with
-# RESOURCE_EXHAUSTED, because parsing it would block the event loop.
-MAX_RECEIVED_BYTES = 1024 * 1024
+# Calls that wait in gRPC's core until Python accepts them: for each registered method, and for all others together.
+# Further ones fail with CANCELLED.
+MAX_WAITING_CALLS = 30_000
 # Connections to one port. Further ones are closed at once. An idle connection takes 15 KiB.
 MAX_CONNECTIONS = 20_000
 # A client whose keepalive pings come at shorter intervals is disconnected, with or without open calls.
@@ -69,6 +63,11 @@ _OPTIONS = (
     # 1.2 GB of a master's memory.
     *SMALL_WINDOWS,
 )
+# For the ports of clients: what a call can send before Python reads it.
+_SMALLEST_WINDOWS = (("grpc.http2.lookahead_bytes", SHORT_BYTES),)
+# The core serves its oldest call first. In an overload, each would otherwise be about to expire when Python gets it,
+# and rejecting it there costs nearly half as much as serving it.
+_SHEDDING = (("grpc.server_max_unrequested_time_in_server", MAX_WAIT_SECONDS),)
 
 
 def keepalive(seconds: float) -> Options:
@@ -99,7 +98,7 @@ class Intake(NamedTuple):
     """The calls since the start of a server that no handler has seen."""
 
     unaccepted: int = 0  # they wait in gRPC's core, or it has rejected them
-    dead: int = 0  # their callers had left when Python accepted them. It can fall: it includes those about to begin
+    dead: int = 0  # their callers had left when Python read their requests
     is_limited: bool = False  # by `max_waiting_calls`. Otherwise, the core rejects almost none
 
 
@@ -189,6 +188,7 @@ class Server:
     `tls`: also listen for processes of the cluster, with certificates.
     `hosts`: at least one "address:port" on each host of the cluster.
     `callers`: the permitted callers of each method (rpc/callers.py).
+    `sheds_late_calls`: let gRPC's core cancel the calls of clients that have waited there for MAX_WAIT_SECONDS.
     `max_waiting_calls`: replaces MAX_WAITING_CALLS on the ports for clients, unless it is 0.
     """
 
@@ -200,11 +200,12 @@ class Server:
         tls: Tls | None = None,
         hosts: Iterable[str] = (),
         callers: Mapping[str, str] = CALLERS,
+        sheds_late_calls: bool = False,
         max_waiting_calls: int = 0,
     ) -> None:
         alive = keepalive(_KEEPALIVE_SECONDS) if ends_abandoned else ping_options(VANISHED_SECONDS)
-        # If an option occurs twice, gRPC uses the first. The dictionary keeps the last.
-        self._options = tuple(dict((*_OPTIONS, *alive, *options)).items())
+        self._options = (*_OPTIONS, *alive, *options)
+        self._client_options = (*_SMALLEST_WINDOWS, *(_SHEDDING if sheds_late_calls else ()))
         self._call_ends = CallEnds()
         self._interceptors = (self._call_ends, Guard(hosts, tls is not None, callers))
         self._tls = tls
@@ -233,10 +234,12 @@ class Server:
         for port in self._ports:
             await port.start()
         self._tasks.start("lost hosts", watch_connections(self._port_numbers, VANISHED_SECONDS))
+        ends = self._call_ends
+        self._tasks.start("evictions", Evictions(ends.budget, self._port_numbers, lambda: ends.open_calls).run())
 
     def _bind(self, addresses: Sequence[str], names: Sequence[str], tls_address: str) -> None:
         of_clients, of_cluster = _connection_limits(len(addresses) + bool(self._tls and tls_address))
-        for_clients = _port_limits(of_clients, self._max_waiting_calls)
+        for_clients = (*_port_limits(of_clients, self._max_waiting_calls), *self._client_options)
         for_cluster = _port_limits(of_cluster, MAX_WAITING_CALLS)
         for address in addresses:
             self._listen(address, None, names, for_clients)
@@ -250,7 +253,7 @@ class Server:
     def _listen(
         self, address: str, credentials: grpc.ServerCredentials | None, names: Sequence[str], limits: Options
     ) -> None:
-        options = (*self._options, *limits)
+        options = tuple(dict((*self._options, *limits)).items())  # if an option occurs twice, gRPC uses the first
         port = grpc.aio.server(interceptors=self._interceptors, options=options, maximum_concurrent_rpcs=MAX_CALLS)
         self.handlers.add_to(port)
         reflection.enable_server_reflection(names, port, cast(DescriptorPool, _Symbols()))
@@ -268,7 +271,7 @@ class Server:
         started = sum(int(port["data"].get("callsStarted", 0)) for port in ports)
         accepted = self._call_ends.accepted_calls
         is_limited = self._max_waiting_calls < MAX_WAITING_CALLS
-        return Intake(started - accepted, accepted - self._call_ends.begun_calls, is_limited)
+        return Intake(started - accepted, self._call_ends.dead_calls, is_limited)
 
     async def set_serving(self, serving: bool) -> None:
         """Set the result of health checks."""

@@ -8,6 +8,7 @@ import grpc
 
 from tinysns.domain.names import Refused
 from tinysns.replication.interface import NotServing, Overloaded
+from tinysns.rpc.budget import require_for_reply
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context
@@ -61,7 +62,7 @@ def timed_out(seconds: float) -> NotServing:
 
 
 def joined_if_fitting(*parts: bytes | None) -> bytes:
-    """Join serialised parts into one message. Raise CallFailed if a part is None or the message is too long."""
+    """Join serialised parts into one message. Raise CallFailed if one is None or all are too long, or NoRoom."""
     fitting = [part for part in parts if part is not None]
     if len(fitting) < len(parts) or sum(map(len, fitting)) > MAX_MESSAGE_BYTES:
         raise CallFailed(
@@ -70,4 +71,5 @@ def joined_if_fitting(*parts: bytes | None) -> bytes:
             f"the answer does not fit into a message of {MAX_MESSAGE_BYTES} bytes: there are too many users and follows"
             " for this call; read them in pages, with GetUsers or `sns list`",
         )
+    require_for_reply(sum(map(len, fitting)))
     return b"".join(fitting)

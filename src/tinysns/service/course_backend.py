@@ -8,6 +8,7 @@ from contextlib import nullcontext
 from tinysns.course.interfaces import Interface, ShownPost
 from tinysns.domain.writes import Answer, Command, Outcome, Write
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
+from tinysns.rpc.budget import require_for_reply
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.runtime.single_flight import SingleFlight
@@ -56,6 +57,7 @@ class LocalService:
             case "List":
                 await admit(self._reads, user, b"")
                 lists = await self._reads.run(_listed, interface, user)
+                require_for_reply(len(lists))
                 # Read the users last, so that they include all names in the lists.
                 return _fitted(await self._reads.users() or await self._first_users.get(), lists)
             case "GetFollowerInfo":  # returns all users, whatever the request names
@@ -117,6 +119,7 @@ def _listed(lookups: Lookups, interface: Interface, user: str) -> bytes:
 
 def _fitted(users: bytes, followers: bytes) -> bytes:
     """Join the serialised lists, with as many names as fit into a message. If both are long, each gets half of it."""
+    require_for_reply(min(len(users) + len(followers), MAX_MESSAGE_BYTES))
     max_bytes = max(MAX_MESSAGE_BYTES // 2, MAX_MESSAGE_BYTES - len(users))
     followers = _shortened(followers, max_bytes, ListReply(followers=[CUT_NOTE]))
     return _shortened(users, MAX_MESSAGE_BYTES - len(followers), ListReply(all_users=[CUT_NOTE])) + followers

@@ -13,6 +13,7 @@ from tinysns.domain.names import Refused
 from tinysns.domain.writes import Answer, Outcome
 from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.rpc.failures import CallFailed
+from tinysns.rpc.room import NoRoom
 from tinysns.runtime.metrics import Histogram
 
 _BUCKETS_SECONDS = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
@@ -61,6 +62,8 @@ class Requests:
         began = time.monotonic()
         try:
             yield
+        except NoRoom:  # the request is served again, and counts then
+            raise
         except BaseException as e:  # a cancellation is a result as well
             self.record(method, result_of(e))
             raise

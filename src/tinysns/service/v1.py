@@ -13,7 +13,7 @@ from grpc_status import rpc_status
 
 from tinysns.domain.problems import Code
 from tinysns.replication.interface import Submitter
-from tinysns.rpc import calls
+from tinysns.rpc import budget, calls
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
 from tinysns.rpc.failures import unknown_user
 from tinysns.rpc.raw import Context, parse
@@ -98,7 +98,7 @@ class SnsService:
         with self._timelines.feed(self._hold_seconds if context.time_remaining() is None else None) as feed:
             feed.open(0, request, proof_of(context, request.token), context.time_remaining())
             while (message := await _next_posts(feed, context)) is not None:
-                await context.write(message)
+                await budget.write(context, message)
                 del message  # an idle stream must not keep it
 
     async def timelines(self, _: object, context: Context) -> None:
@@ -111,6 +111,7 @@ class SnsService:
             await self._reads.barrier()
         proof_of(context)  # it needs no token, but reports one that came without TLS
         lists = await self._reads.run_until(Deadline.after(context.time_remaining()), _lists, user)
+        budget.require_for_reply(len(lists or b""))  # it waits for the users
         return joined_if_fitting(await self._reads.users(), lists)
 
     async def page(self, query_of: Callable[[bytes], pages.Query], raw: bytes, context: Context) -> bytes:

@@ -5,7 +5,7 @@ stream (`Writes`) carries many sessions, and several writes in a message.
 
 Invariant: answers leave in the order in which their writes arrived, and the unanswered writes are limited.
 
-1. One task reads messages and submits their writes. It pauses while too many are unanswered.
+1. One task reads messages and submits their writes. It pauses while too many are unanswered (also rpc/budget.py).
 2. Another task waits for the oldest answer. It sends that one, and the ready answers after it, in one message.
 3. An invalid write gets the answer INVALID, and the stream continues.
 4. The stream fails if this master stops serving or is overloaded, or if the oldest write waits too long. Submitted
@@ -15,6 +15,7 @@ Invariant: answers leave in the order in which their writes arrived, and the una
 import asyncio
 from collections import deque
 from collections.abc import Sequence
+from functools import partial
 from itertools import zip_longest
 from typing import NamedTuple, cast, get_args
 
@@ -25,6 +26,7 @@ from tinysns.domain.levels import LevelTooLow
 from tinysns.domain.names import Refused
 from tinysns.domain.writes import KINDS, NO_SPACE_SENTENCE, SESSION_WINDOW, Answer, OperatorWrite, Outcome
 from tinysns.replication.interface import NotServing, Overloaded, Submitter
+from tinysns.rpc import budget
 from tinysns.rpc.channels import MAX_MESSAGE_COMMANDS
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse, receive, receive_first
@@ -77,6 +79,7 @@ class WriteStream:
         self._is_operator = holder(context)[1] == OPERATOR
         self._waiting: deque[_Submitted] = deque()  # unanswered writes, in order of arrival
         self._size_bytes = 0  # of `_waiting`
+        self._claim = budget.claim_for_requests()  # for these bytes
         self._answered = asyncio.Event()
         self._has_work = asyncio.Event()  # an answer is ready, or the stream must end
         self._failure: NotServing | None = None
@@ -105,6 +108,7 @@ class WriteStream:
                 if not submitted.answer.cancel():
                     submitted.answer.exception()  # otherwise asyncio logs it as never retrieved
             reading.cancel()
+            self._claim.set(0)
             await asyncio.gather(reading, return_exceptions=True)
 
     @property
@@ -115,14 +119,16 @@ class WriteStream:
     async def _read(self) -> None:
         """Submit writes until the client ends its side. Raise CallFailed for a bad message; `serve` first sends the
         answers to the writes before it."""
-        raw = await receive_first(self._context)
+        raw = await budget.expecting_long(partial(receive_first, self._context))
         while raw is not None:
             await self._submit_all(raw)
+            self._claim.set(self._size_bytes)
+            is_long = len(raw) > budget.SHORT_BYTES or self._size_bytes > budget.MAX_RECEIVED_BYTES / 4
             del raw  # otherwise, each idle stream keeps its last message
             while self._is_full:
                 self._answered.clear()
                 await self._answered.wait()
-            raw = await receive(self._context)
+            raw = await (budget.expecting_long(partial(receive, self._context)) if is_long else receive(self._context))
 
     async def _submit_all(self, raw: bytes) -> None:
         commands = self._parse_shared(raw) if self._shared else self._parse_single(raw)
@@ -215,6 +221,7 @@ class WriteStream:
             self._waiting.popleft()
             self._size_bytes -= size_bytes
         if message.answers:
+            self._claim.set(self._size_bytes)
             if self._waiting:
                 self._waiting[0].answer.add_done_callback(self._wake)
             await self._context.write(message.SerializeToString())

@@ -8,8 +8,8 @@
 | stretches between two pages         | read_queue.py | each further page looks up all follows                     |
 | the message that a stream is taking | feed.py       | further messages are short                                 |
 
-No timeline waits for room, and each kind keeps a minimum. So clients that do not read make the others slower, but
-cannot stop them.
+No timeline waits for this budget, and each kind keeps a minimum. So clients that do not read make the others slower,
+but cannot stop them. The server's budget (rpc/budget.py) limits the sum of these minimums.
 """
 
 from collections.abc import Iterator

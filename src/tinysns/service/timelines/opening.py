@@ -64,6 +64,10 @@ class TimelinePage:
     deletions: Sequence[StoredDeletion] = ()
     rest: Stretch | None = None  # the part of its stretch that follows
 
+    @property
+    def memory_bytes(self) -> int:
+        return (size_of(self.posts).memory_bytes if self.posts else 0) + Deleted.memory_bytes * len(self.deletions)
+
 
 class Limits(NamedTuple):
     """The limits for one call of `read_page`."""

@@ -14,6 +14,7 @@ from contextlib import asynccontextmanager
 import grpc
 
 from tinysns.rpc.failures import CallFailed
+from tinysns.rpc.room import Claim
 from tinysns.runtime.limiter import Deadline, Limiter
 from tinysns.service.reads.load import MAX_LONG_RUNNING, MAX_RUNNING, Load, slot
 from tinysns.service.reads.queries import Queries
@@ -64,11 +65,12 @@ class PageReader:
         """The first lane to try for the next page."""
         return Lane.SHORT if self._rest else self._search_lane
 
-    async def read(self, lane: Lane, progress: Progress, max_posts: int) -> TimelinePage:
-        """Return the next page. `progress` must have moved over the page before. Lane.SHORT can raise LongQuery."""
+    async def read(self, lane: Lane, progress: Progress, max_posts: int, claim: Claim) -> TimelinePage:
+        """Return the next page. `progress` must have moved over the page before. Raise NoRoom or LongQuery."""
         async with self._queue.lanes[lane].slot() as max_bytes:
             limits = Limits(max_posts, max_bytes, self._queue.stretch_limit_bytes)
             page = await self._reads.run_in(lane, read_page, self._user, progress, self._rest, limits)
+            claim.require(page.memory_bytes)
             if not self._rest:
                 self._search_lane = lane
             self._keep(page.rest)

@@ -14,6 +14,7 @@ import grpc
 
 from tinysns.domain import pace
 from tinysns.replication.interface import NotServing
+from tinysns.rpc import budget
 from tinysns.rpc.callers import MAX_REQUEST_BYTES
 from tinysns.rpc.failures import CallFailed
 from tinysns.rpc.raw import Context, parse, receive, receive_first
@@ -64,7 +65,7 @@ class SharedStream:
             message = self._message(number, news)
             del news  # the budget counts only the message
             if message is not None:
-                await self._context.write(message)
+                await budget.write(self._context, message)
             del message  # an idle stream must not keep it
 
     def _message(self, number: int, news: News) -> bytes | None:

@@ -26,17 +26,21 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from functools import partial
+from typing import TypeAlias
 
 import grpc
 
 from tinysns.replication.interface import NotServing
+from tinysns.rpc.budget import claim_for_replies
 from tinysns.rpc.failures import CallFailed
+from tinysns.rpc.room import Claim, NoRoom
 from tinysns.runtime.limiter import Deadline
 from tinysns.service.call_limits import time_limit
 from tinysns.service.reads.admission import check_cursor, check_token
 from tinysns.service.reads.queries import Queries
 from tinysns.service.reads.query_runner import Lane, LongQuery
 from tinysns.service.timelines import framing, message_size
+from tinysns.service.timelines.batches import size_of
 from tinysns.service.timelines.hub import Activity, Hub
 from tinysns.service.timelines.news import Delivery, Ended, News, Opened
 from tinysns.service.timelines.opening import FIRST_PAGE_POSTS, Opening, TimelinePage, read_opening
@@ -51,6 +55,9 @@ log = logging.getLogger(__name__)
 # The next page is then small, and reads few posts in vain.
 _MAX_PAGE_POSTS = 512
 _MIN_PAGE_POSTS = 8
+
+_Read: TypeAlias = Callable[[Lane, Claim], Awaitable[Sequence[News]]]
+"""Claims the room for its news before it changes anything. Raises NoRoom."""
 
 
 class State(Enum):
@@ -222,15 +229,29 @@ class Timeline:
             while not self._has_reached_seam:
                 await self._take_turn(partial(self._read_page, reader), reader.next_lane)
 
-    async def _take_turn(self, read: Callable[[Lane], Awaitable[Sequence[News]]], lane: Lane) -> None:
+    async def _take_turn(self, read: _Read, lane: Lane) -> None:
         """Read news and send them. A query that proves long releases its turn, and waits for the long one."""
         if lane is Lane.SHORT:
             with suppress(LongQuery):
                 async with self._sources.turns:
-                    await self._send(await read(Lane.SHORT))
+                    await self._read_and_send(read, Lane.SHORT)
                 return
         async with self._sources.long_turn:
-            await self._send(await read(Lane.LONG))
+            await self._read_and_send(read, Lane.LONG)
+
+    async def _read_and_send(self, read: _Read, lane: Lane) -> None:
+        claim = claim_for_replies()
+        try:
+            while True:
+                try:
+                    news = await read(lane, claim)
+                except NoRoom as e:
+                    size_bytes = e.size_bytes
+                else:
+                    return await self._send(news)
+                await claim.wait_for(size_bytes)
+        finally:
+            claim.set(0)
 
     async def _send(self, news: Sequence[News]) -> None:
         """Leave the news for `pull`. If they have items, count their memory and wait until the stream has sent them."""
@@ -242,11 +263,12 @@ class Timeline:
                 self._sent = asyncio.get_running_loop().create_future()
                 await self._sent
 
-    async def _open(self, lane: Lane) -> Sequence[News]:
+    async def _open(self, lane: Lane, claim: Claim) -> Sequence[News]:
         """Check the client's token and cursor, set the seam, and return the first page's news. Raise CallFailed."""
         request = self._request
         opening, activity = await self._read_opening(lane)
         check_token(request.user, opening.token, self._proof)
+        claim.require(opening.page.memory_bytes + (size_of(opening.backlog).memory_bytes if opening.backlog else 0))
         self._subscription.admit(self._proof, opening.index)
         check_cursor(request.after_position, opening.index)
         self._progress = opening.progress
@@ -314,5 +336,5 @@ class Timeline:
                 if self._subscription.following is following:  # otherwise, a snapshot has replaced the state
                     return opening, activity
 
-    async def _read_page(self, reader: PageReader, lane: Lane) -> Sequence[News]:
-        return self._messages(await reader.read(lane, self._progress, self._page_posts))
+    async def _read_page(self, reader: PageReader, lane: Lane, claim: Claim) -> Sequence[News]:
+        return self._messages(await reader.read(lane, self._progress, self._page_posts, claim))
