@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 _WHOLE = "/.*"  # ends the pattern of a folder that goes with all its content: a temporary one, or code
-_SQLITE = r"(-wal|-shm|-journal|-copying|(-differs|-sources)(\.new)?)?"
+_SQLITE = r"(-wal|-shm|-journal|-copying|-progress|(-differs|-sources)(\.new)?)?"
 _MEMBER = (
     r"log/(\d{16}\.(raftlog|raftlog\.reserved|rewrite)|LOCK|unreadable|diverged)",
     rf"state/\d+b*/sns\.db{_SQLITE}",

@@ -1,9 +1,12 @@
 """Who is called wrong, given the digests of one slice. In each case, a letter is one member's digest."""
 
+import json
+import random
+
 import pytest
 
 from tinysns.domain import comparison
-from tinysns.domain.comparison import Digest, Verdict, judge, next_slice_rows
+from tinysns.domain.comparison import Coverage, Digest, Verdict, judge, next_slice_rows
 
 
 def verdict(of_voters, of_replicas="", known_wrong=(), sources=None):
@@ -105,3 +108,34 @@ def test_slices_settle_at_a_short_time_or_at_a_limit(row_seconds, utilization, m
     for _ in range(10):
         rows = next_slice_rows(rows, rows * row_seconds, utilization)
     assert min_seconds < rows * row_seconds < 2 * min_seconds or rows == comparison.MIN_SLICE_ROWS
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_coverage_is_whole_exactly_when_its_slices_have_included_each_key(seed):
+    """As texts, the keys would have another order."""
+    chance, keys = random.Random(seed), ["", *(json.dumps([name, n]) for name in ("a", "a-b") for n in range(5, 15))]
+    coverage, missing = Coverage(), {(part, n) for part in "pq" for n in range(len(keys))}
+    while missing:
+        starts = dict.fromkeys("pq", 0)
+        while starts and missing:
+            ends = {part: start + chance.randint(1, 6) for part, start in starts.items()}
+            next_starts = {part: end for part, end in ends.items() if end < len(keys)}
+            if chance.random() < 0.5:
+                cursors = ({part: keys[n] for part, n in of.items()} for of in (starts, next_starts))
+                coverage = coverage.with_slice("pq", *cursors)
+                missing -= {(part, n) for part in starts for n in range(starts[part], ends[part])}
+            assert coverage.is_whole("pq") == (not missing)
+            starts = next_starts
+
+
+def test_a_leader_of_another_release_can_complete_a_coverage():
+    first = Coverage().with_slice(("both", "ours"), {"both": "", "theirs": ""}, {"both": "[1]", "theirs": "[1.5]"})
+    assert not first.is_whole(("both", "ours"))
+    assert first.with_slice(("both", "ours"), {"both": "[1]", "theirs": "[1.5]"}, {}).is_whole(("both", "ours"))
+
+
+def test_a_coverage_with_many_gaps_forgets_its_last_ranges():
+    coverage = Coverage()
+    for key in range(0, 4 * comparison.MAX_RANGES, 2):
+        coverage = coverage.with_slice("p", {"p": f"[{key}]"}, {"p": f"[{key + 1}]"})
+    assert len(coverage.ranges["p"]) == comparison.MAX_RANGES

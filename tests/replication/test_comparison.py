@@ -1,9 +1,12 @@
 """Members compare their data while they write and fail. `running` fails any test on an unexpected alarm."""
 
 import asyncio
+import contextlib
 import itertools
+import json
 import random
 import re
+import threading
 from collections import Counter
 from unittest import mock
 
@@ -15,6 +18,7 @@ from tests.replication.soak import Session, World, break_things
 from tests.storage.edits import EDITS, edit
 from tests.waiting import until
 from tinysns.domain import comparison
+from tinysns.domain.events import DataDiffers
 from tinysns.domain.membership import Part
 from tinysns.domain.problems import Code
 from tinysns.domain.writes import Deletion, Follow, Login, Outcome, Post, Register
@@ -23,6 +27,7 @@ from tinysns.replication import applier, comparer, snapshot_fetcher
 from tinysns.replication.interface import NotServing
 from tinysns.storage import wrong_data
 from tinysns.storage.integrity import expected_tables
+from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import master_pb2 as pb
 
 SEEDS = [*enumerate(EDITS)]
@@ -273,28 +278,179 @@ async def test_a_new_leader_continues_the_pass(tmp_path, monkeypatch):
         cluster.alarms.found.clear()
 
 
-async def test_a_member_acts_only_on_slices_that_it_has_read_and_is_right_only_after_all_of_them(tmp_path, monkeypatch):
-    monkeypatch.setattr(comparer, "NEW_LEADER_SECONDS", 1e6)
-    async with running(tmp_path, 1) as cluster:
-        member = await cluster.settled()
-        await member.write(1, 1, Login("ann"))
-        data, index = member.replica.data, member.state.applied_index
+class Reports:
+    """Plays the leader for the only member of a cluster. Slices lie between names of users."""
+
+    def __init__(self, member, *, restarts=False):
+        self._member, self._restarts = member, restarts
+
+    async def is_wrong_after(self, first, last, *, index_offset=0, **fields):
+        member = await self._member.cluster.settled()
+        await member.replica.read_barrier()
+        index, data = member.state.applied_index, member.replica.data
         assert (await data.digests(pb.SliceRequest(index=index, cursor={"users": ""}, rows=1))).is_read
+        cursors = {
+            "cursor": {"users": first and f'["{first}"]'},
+            "next_cursor": {"users": f'["{last}"]'} if last else {},
+        }
+        await data.take_report(pb.SliceReport(**{"index": index + index_offset, "compared": [1], **cursors, **fields}))
+        if self._restarts:
+            await restart(member)
+        return member.replica.data.is_wrong
 
-        async def report(first, last, **fields):
-            cursors = {"cursor": {"users": first}, "next_cursor": (last and {"users": last}) or {}}
-            await data.take_report(pb.SliceReport(**{"index": index, "compared": [1], **cursors, **fields}))
-            return data.is_wrong
 
-        assert not await report("", "", wrong={1: "users"}, index=index - 1)
+async def restart(*members):
+    for member in members:
+        await member.kill()
+    for member in members:
+        await member.start()
+
+
+@contextlib.asynccontextmanager
+async def only_member(folder):
+    with mock.patch.object(comparer, "NEW_LEADER_SECONDS", 1e6):
+        async with running(folder, 1) as cluster:
+            member = await cluster.settled()
+            await member.write(1, 1, Login("ann"))
+            yield member
+            cluster.alarms.found.clear()
+
+
+@pytest.mark.parametrize("restarts", [False, pytest.param(True, marks=pytest.mark.seconds)])
+async def test_a_member_acts_only_on_slices_that_it_has_read_and_is_right_only_after_all_of_them(tmp_path, restarts):
+    async with only_member(tmp_path) as member:
+        report, wrong = Reports(member).is_wrong_after, {1: "users"}
+        assert not await report("", "", wrong=wrong, index_offset=-1)
         with mock.patch.object(wrong_data, "replace_durably", side_effect=OSError("the disk is full")):
-            assert await report("", "", wrong={1: "users"})
+            assert await report("", "", wrong=wrong)
         assert await report("", "a")
         assert wrong_data.read_mark(member.state.database())
+
+        report = Reports(member, restarts=restarts).is_wrong_after
         assert [await report("", "a"), await report("b", "")] == [True, True]
-        assert [await report("", "a", compared=[]), await report("a", "")] == [True, True]
-        assert [await report("", "a", is_undecided=True), await report("a", "")] == [True, True]
-        assert [await report("", "a"), await report("a", "")] == [True, False]
+        for missed in ({"compared": []}, {"index_offset": -1}, {"is_undecided": True}):
+            assert await report("", "", wrong=wrong)
+            assert [await report("", "a", **missed), await report("a", "")] == [True, True]
+        for doubt in ({"wrong": wrong}, {"is_undecided": True}, {"disputed": "users", "is_undecided": True}):
+            assert [await report("a", "", **doubt), await report("", "a")] == [True, True], "it voids earlier slices"
+            assert [await report("", "a", **doubt), await report("a", "")] == [True, True]
+        assert not await report("", "a")
+
+
+async def test_a_copy_is_confirmed_although_a_voter_is_absent_in_each_pass(tmp_path):
+    async with only_member(tmp_path) as member:
+        wrong_data.write_sources(member.state.database(), {2})
+        await restart(member)
+        report = Reports(member, restarts=True).is_wrong_after
+        await report("", "a"), await report("a", "", is_undecided=True), await report("", "b", is_undecided=True)
+        assert member.replica.data.sources == {2}
+        await report("b", "")
+        assert member.replica.data.sources == {2}
+        await report("", "b")
+        assert not member.replica.data.sources
+
+
+@pytest.mark.parametrize("change", ["another mark", "a flipped bit", "a torn note"])
+async def test_outdated_or_corrupt_progress_clears_no_mark(tmp_path, change):
+    async with only_member(tmp_path) as member:
+        report = Reports(member).is_wrong_after
+        await report("", "", wrong={1: "users"}), await report("", "b")
+        note = member.state.database().with_name("sns.db-progress")
+        if change == "another mark":  # a power cut can keep the synced mark, and lose the progress after it
+            wrong_data.write_mark(member.state.database(), DataDiffers(table="posts", host="h1"))
+        else:
+            content = note.read_bytes()
+            note.write_bytes(content.replace(b'"b"', b'"c"') if change == "a flipped bit" else content[:-5])
+        await restart(member)
+        assert [await report("b", ""), await report("", "b")] == [True, False]
+
+
+async def test_a_snapshot_inherits_no_progress_even_from_a_report_during_its_installation(tmp_path):
+    async with only_member(tmp_path) as member:
+        report, state = Reports(member).is_wrong_after, member.state
+        await report("", ""), await report("", "a")
+        index, staging = state.copy_to(tmp_path / "snapshot"), state.stage()
+        staging.write((tmp_path / "snapshot").read_bytes())
+        state.install(staging.finish(index, {2}))
+        late = pb.SliceReport(index=index, compared=[1], cursor={"users": '["a"]'})
+        await member.replica.data.take_report(late)
+        member.replica.data.load_notes()
+        await member.replica.data.take_report(late)
+        await report("a", "")
+        await restart(member)
+        assert (member.replica.data.compared_seconds_ago, member.replica.data.sources) == (None, {2})
+        assert len([*(member.folder / "state").iterdir()]) == 2, "the old folder has gone with its notes"
+
+
+async def test_a_stalled_disk_blocks_only_one_report(tmp_path, monkeypatch):
+    async with only_member(tmp_path) as member:
+        data, goes_on = member.replica.data, threading.Event()
+        monkeypatch.setattr(wrong_data, "write_progress", write := mock.Mock(side_effect=lambda *_: goes_on.wait(60)))
+        for _ in range(3):
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(data.take_report(pb.SliceReport()), 0.1)
+        goes_on.set()
+        await until(lambda: write.called)
+        assert write.call_count == 1
+
+
+@pytest.mark.seconds
+async def test_members_that_are_killed_after_each_slice_complete_a_pass_unless_they_always_miss_the_same_rows(
+    tmp_path, monkeypatch
+):
+    permits, ended, compare_slice = asyncio.Semaphore(0), asyncio.Queue(), comparer.Comparer._compare_slice
+
+    async def on_request(self, cursor):
+        await permits.acquire()
+        is_under_way = await compare_slice(self, cursor)
+        ended.put_nowait(None)
+        return is_under_way
+
+    async def slices(is_missed):
+        """Yield after each pass. All members restart before each slice, but h3 is down in those that it misses."""
+        for _ in range(60):
+            cursor = (await cluster.settled()).replica.data.cursor
+            await restart(*cluster.alive)
+            if victim.up != (not is_missed(cursor)):
+                await (victim.kill() if victim.up else victim.start())
+            await cluster.settled()
+            permits.release()
+            await asyncio.wait_for(ended.get(), 60)
+            if not (await cluster.settled()).replica.data.cursor:
+                if not victim.up:
+                    await victim.start()
+                yield
+        pytest.fail("the passes make no progress")
+
+    def has_reached(number):
+        return lambda cursor: (
+            "posts" in cursor and (json.loads(cursor["posts"])[1] - first) // 60 == number
+        )  # rows in a slice
+
+    monkeypatch.setattr(comparer.Comparer, "_compare_slice", on_request)
+    monkeypatch.setattr(comparison, "MAX_SLICE_ROWS", 120)
+    async with running(tmp_path, 3) as cluster:
+        leader, victim = await cluster.settled(), cluster.members[3]
+        await leader.write(1, 1, Login("ann"))
+        await leader.write(1, 2, Post("ann", ("",) * 200))
+        await cluster.equal()
+        with Lookups(leader.state).view() as view:
+            first = view.database.execute("SELECT min(position) FROM posts").get
+        wrong_data.write_mark(victim.state.database(), DataDiffers(table="posts", host="h3"))
+        wrong_data.write_sources(victim.state.database(), {9})
+
+        def known(member):
+            data = member.replica.data
+            return data.compared_seconds_ago is not None, data.is_wrong, data.sources
+
+        passes = slices(has_reached(1))
+        await anext(passes), await anext(passes)
+        assert known(victim) == (False, True, {9})
+        async for _ in slices(has_reached(2)):
+            if all(known(member) == (True, False, set()) for member in cluster.alive):
+                break
+        await restart(*cluster.alive)
+        assert [known(member) for member in cluster.alive] == [(True, False, set())] * 3
         cluster.alarms.found.clear()
 
 

@@ -9,7 +9,7 @@ from unittest import mock
 import pytest
 
 from tests.replication.cluster import comparing_often, running
-from tests.replication.test_comparison import causes, corrupt, fill, under_faults
+from tests.replication.test_comparison import causes, corrupt, fill, under_faults, whole_pass
 from tests.storage.edits import EDITS
 from tests.waiting import until
 from tinysns.domain import levels
@@ -157,9 +157,11 @@ async def test_a_conversion_keeps_what_the_comparison_knows(tmp_path, monkeypatc
         wrong = cluster.members[3]
         await corrupt(wrong, EDITS["posts"])
         await until(lambda: wrong_data.read_mark(wrong.state.database()))
+        await whole_pass(cluster, passes=1)
         wrong_data.write_sources(wrong.state.database(), {9})
         monkeypatch.setattr(wrong.replica.data, "take_report", mock.AsyncMock())
         await raise_level(cluster)
         await until(lambda: wrong.state.has_checksums and not wrong.replica.converter.needs_log)
         assert (causes(cluster), wrong.replica.data.sources) == ({3: "posts"}, {9})
+        assert wrong.replica.data.compared_seconds_ago is not None
         cluster.alarms.found.clear()

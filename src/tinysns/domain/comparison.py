@@ -19,17 +19,26 @@ is the slices that cover all parts. For each slice, the leader
 Slices are short, so no read transaction holds up a checkpoint, and memory does not grow with the data. Each report has
 the next cursor, from which a new leader continues. The leader's own data has no more weight than another voter's.
 
+A member that misses a slice does not hold up the others. It keeps the ranges of keys in which it was compared, also
+across restarts, and later passes fill the gaps. For a member, a *whole pass* is such a *coverage* without gaps.
+
 Rejected: a log item that requests digests, because it needs a level and makes an idle cluster write; and a running hash
 of the applied writes, because it misses what happens to rows afterwards.
 """
 
+import json
 from collections import defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 Cursor = Mapping[str, str]
 """For each unfinished part, the key of its last compared row; empty at its start."""
+
+_Bound = tuple[int | str, ...]  # 0 and the values of a key, which Python sorts as SQLite does
+_Range = tuple[_Bound, _Bound]  # the keys after the first bound, up to the second
+_START, _END = (0,), (1,)
+MAX_RANGES = 256  # of one part in a coverage; the rows of further ones must be compared again
 
 CPU_SHARE = 0.008  # of a core, for each idle master
 _MIN_SPEED = 0.25  # of the comparison on a saturated master, compared with an idle one
@@ -59,6 +68,29 @@ class Verdict:
     """the groups of members that agree on the disputed part"""
     is_undecided: bool = False
     """whether no majority agrees on a part that is in doubt, even if that is no dispute"""
+
+
+@dataclass(frozen=True, slots=True)
+class Coverage:
+    """The sorted ranges of keys of each part that some slices have covered. Slices may overlap, and leave gaps."""
+
+    ranges: Mapping[str, tuple[_Range, ...]] = field(default_factory=dict)
+
+    def with_slice(self, parts: Collection[str], cursor: Cursor, next_cursor: Cursor) -> Self:
+        """Add the slice between two cursors. Parts that the leader's release does not know count as covered."""
+        ranges = dict(self.ranges)
+        for part in parts:
+            if part in cursor or is_first_slice(cursor):
+                last = _bound(next_cursor[part]) if part in next_cursor else _END
+                ranges[part] = _merged((*ranges.get(part, ()), (_bound(cursor.get(part, "")), last)))
+        return type(self)(ranges)
+
+    def is_whole(self, parts: Collection[str]) -> bool:
+        return all(self.ranges.get(part) == ((_START, _END),) for part in parts)
+
+
+def is_first_slice(cursor: Cursor) -> bool:
+    return not any(cursor.values())
 
 
 def judge(
@@ -112,6 +144,20 @@ def next_slice_rows(rows: int, cpu_seconds: float, utilization: float) -> int:
     wanted_seconds = _SLICE_CPU_SECONDS if utilization < _LOADED_UTILIZATION else _LOADED_SLICE_CPU_SECONDS
     factor = wanted_seconds / max(cpu_seconds, wanted_seconds / 2)
     return min(max(round(rows * factor), MIN_SLICE_ROWS), MAX_SLICE_ROWS)
+
+
+def _bound(key: str) -> _Bound:
+    return (*_START, *json.loads(key or "[]"))
+
+
+def _merged(ranges: Collection[_Range]) -> tuple[_Range, ...]:
+    merged = list[_Range]()
+    for after, last in sorted(ranges):
+        if merged and after <= merged[-1][1]:
+            merged[-1] = merged[-1][0], max(merged[-1][1], last)
+        else:
+            merged.append((after, last))
+    return tuple(merged[:MAX_RANGES])
 
 
 def _outvotes(side: Collection[int], voters: Collection[int], sources: Mapping[int, Collection[int]]) -> bool:

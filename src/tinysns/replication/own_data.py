@@ -6,7 +6,8 @@ serves. In a dispute, all members mark their databases, and serve.
 
 No member with a mark supplies a snapshot, because that copy would count as a second opinion. A mark goes after a whole
 pass in which the member differs from nobody but a minority, or with the database. Such a pass also ends the time
-in which a database counts as the copy of another one.
+in which a database counts as the copy of another one. The progress towards a whole pass belongs to the database, so it
+outlasts a restart and a conversion, but not a snapshot.
 """
 
 import asyncio
@@ -14,13 +15,13 @@ import contextlib
 import logging
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 
 import apsw
 import raftnode
+from msgspec.structs import replace
 
-from tinysns.domain.comparison import Cursor
+from tinysns.domain.comparison import Coverage, Cursor, is_first_slice
 from tinysns.domain.events import DataDiffers
 from tinysns.domain.problems import Code, Problem
 from tinysns.replication.applier import Applier
@@ -38,15 +39,6 @@ log = logging.getLogger(__name__)
 
 INDEX_WAIT_SECONDS = 2.0
 REVIEW_SECONDS = 1.0  # how often a member with a mark checks the marks of the other voters, or the sides of a dispute
-
-
-@dataclass(slots=True)
-class _Pass:
-    """What this member has seen of the current pass."""
-
-    is_whole: bool = False  # it was compared in every slice
-    is_confirmed: bool = True  # it has differed from nobody, or only from a minority
-    has_dispute: bool = False
 
 
 class OwnData:
@@ -67,8 +59,11 @@ class OwnData:
         self._loop = asyncio.get_running_loop()
         self._views = Views(state)
         self._last_read: tuple[int, Path] | None = None  # the log index and the database of the last digests
-        self._pass = _Pass()
+        self._database = state.database()  # the one whose notes are loaded
+        self._progress = wrong_data.Progress()
+        self._writing_progress: asyncio.Future[None] | None = None
         self._compared_at: float | None = None
+        self._pass_has_dispute = False
         self._alarm: DataDiffers | None = None
         self._stored_alarm: DataDiffers | None = None  # in the mark
         self._has_alarm = asyncio.Event()
@@ -77,8 +72,11 @@ class OwnData:
         self.utilization: Callable[[], float] = lambda: 0.0
         self.sources = frozenset[int]()
         """the members from which the database was copied, until a pass has confirmed it"""
-        self.cursor: Cursor = {}
-        """where the current pass continues; empty between two passes"""
+
+    @property
+    def cursor(self) -> Cursor:
+        """Where the current pass continues; empty between two passes."""
+        return self._progress.cursor
 
     @property
     def cause(self) -> Problem | None:
@@ -91,14 +89,19 @@ class OwnData:
 
     @property
     def compared_seconds_ago(self) -> float | None:
-        """The age of the last pass in whose every slice this member was compared; None if there was none yet."""
+        """The age of the last whole pass of this database; None if there was none yet."""
         return None if self._compared_at is None else self._loop.time() - self._compared_at
 
-    def load_mark(self) -> None:
+    def load_notes(self) -> None:
         """Call this at the start, and after another file has replaced the database."""
-        self._pass = _Pass()
-        self.sources = wrong_data.read_sources(self._state.database())
-        self._stored_alarm = wrong_data.read_mark(self._state.database())
+        self._database, self._pass_has_dispute = self._state.database(), False
+        self.sources = wrong_data.read_sources(self._database)
+        self._stored_alarm = wrong_data.read_mark(self._database)
+        stored = wrong_data.read_progress(self._database)
+        confirmed = stored.confirmed if stored.alarm == self._stored_alarm else Coverage()
+        self._progress = replace(stored, cursor=self.cursor or stored.cursor, confirmed=confirmed)
+        ended = stored.compared_unix_seconds
+        self._compared_at = None if ended is None else self._loop.time() - max(0, time.time() - ended)
         self._set_alarm(self._stored_alarm)
 
     async def run(self) -> None:
@@ -121,38 +124,52 @@ class OwnData:
         return reply
 
     async def take_report(self, report: pb.SliceReport) -> None:
-        node, read = self._settings.node, (report.index, self._state.database())
-        is_compared = node in report.compared and self._last_read == read
+        self._progress = replace(self._progress, cursor=dict(report.next_cursor))
+        if self._is_replaced():
+            return
+        node = self._settings.node
+        is_compared = node in report.compared and self._last_read == (report.index, self._database)
         wrong_part = report.wrong.get(node, "") if is_compared else ""
-        if not any(report.cursor.values()):
-            self._pass = _Pass(is_whole=True)
-        elif report.cursor != self.cursor:
-            self._pass.is_whole = False
-        seen, self.cursor = self._pass, dict(report.next_cursor)
-        is_new_dispute = bool(report.disputed) and not seen.has_dispute
-        seen.is_whole &= is_compared
-        seen.has_dispute |= bool(report.disputed)
-        seen.is_confirmed &= not wrong_part and not report.is_undecided
-        has_completed = seen.is_whole and not self.cursor
-        if has_completed:
-            self._compared_at = self._loop.time()
-        if has_completed and seen.is_confirmed:
+        had_dispute = self._pass_has_dispute and not is_first_slice(report.cursor)
+        self._pass_has_dispute = had_dispute or bool(report.disputed)
+        if is_compared:
+            self._note_compared(report)
+        # In an undecided slice, a member with a mark may have differed without causing a dispute.
+        if wrong_part or report.disputed or (report.is_undecided and self._alarm):
+            self._progress = replace(self._progress, confirmed=Coverage())
+        elif is_compared and not report.is_undecided and (self._alarm or self.sources):
+            self._progress = replace(self._progress, confirmed=_with_slice(self._progress.confirmed, report))
+        if self._progress.confirmed.is_whole(parts.PARTS):
+            self._progress = replace(self._progress, confirmed=Coverage())
             await self._forget_sources()
             await self._change_alarm(None)
         elif wrong_part and not self.is_wrong:
             await self._change_alarm(_alarm(wrong_part, host=self._settings.name))
-        elif is_new_dispute and not self.is_wrong:
+        elif report.disputed and not had_dispute and not self.is_wrong:
             sides = tuple(dict(sorted(side.names.items())) for side in report.sides)
             await self._change_alarm(_alarm(report.disputed, sides=sides))
         else:
             await self._store_mark()
+        await self._store_progress()
+
+    def _is_replaced(self) -> bool:
+        """Whether another file has become the database, and its notes are not loaded yet."""
+        return self._state.database() != self._database
+
+    def _note_compared(self, report: pb.SliceReport) -> None:
+        compared = _with_slice(self._progress.compared, report)
+        if compared.is_whole(parts.PARTS):
+            self._compared_at = self._loop.time()
+            self._progress = replace(self._progress, compared=Coverage(), compared_unix_seconds=time.time())
+        else:
+            self._progress = replace(self._progress, compared=compared)
 
     def _begin_reading(self, request: pb.SliceRequest, reply: pb.SliceDigests) -> "asyncio.Future[None] | None":
         """Open a read transaction before the next entry is applied, and fill in `reply` in a thread."""
         reply.applied_index = self._state.applied_index
-        if reply.applied_index != request.index or self._problems.disk_is_stalled:
+        if reply.applied_index != request.index or self._problems.disk_is_stalled or self._is_replaced():
             return None
-        database, transaction = self._state.database(), contextlib.ExitStack()
+        database, transaction = self._database, contextlib.ExitStack()
         try:
             view = transaction.enter_context(self._views.view())
         except (*QUERY_ERRORS, Unreadable) as e:
@@ -183,7 +200,7 @@ class OwnData:
         if self.sources:
             self.sources = frozenset()
             with contextlib.suppress(OSError):  # after a restart, the next pass confirms the copy again
-                await asyncio.to_thread(wrong_data.write_sources, self._state.database(), ())
+                await asyncio.to_thread(wrong_data.write_sources, self._database, ())
 
     async def _change_alarm(self, alarm: DataDiffers | None) -> None:
         if alarm != self._alarm:
@@ -193,7 +210,7 @@ class OwnData:
     async def _store_mark(self) -> None:
         """Each report calls this, because a cancelled call or a full disk can have prevented the last attempt."""
         async with self._storing:
-            database, alarm = self._state.database(), self._alarm
+            database, alarm = self._database, self._alarm
             if alarm == self._stored_alarm:
                 return
             try:
@@ -202,6 +219,14 @@ class OwnData:
                 log.warning("cannot store the result of a comparison next to %s: %s", database, e)
             else:
                 self._stored_alarm = alarm
+
+    async def _store_progress(self) -> None:
+        if self._writing_progress is None or self._writing_progress.done():  # a stalled disk blocks only one thread
+            progress = replace(self._progress, alarm=self._alarm)
+            self._writing_progress = self._loop.run_in_executor(
+                None, wrong_data.write_progress, self._database, progress
+            )
+            await result_of(self._writing_progress)
 
     def _set_alarm(self, alarm: DataDiffers | None) -> None:
         before, self._alarm, self._are_most_wrong = self._alarm, alarm, False
@@ -236,6 +261,10 @@ def _read(transaction: contextlib.ExitStack, view: ReadView, request: pb.SliceRe
     except apsw.Error as e:
         log.info("cannot read the database for a comparison: %s", e)
     reply.cpu_seconds = time.thread_time() - began
+
+
+def _with_slice(coverage: Coverage, report: pb.SliceReport) -> Coverage:
+    return coverage.with_slice(parts.PARTS, report.cursor, report.next_cursor)
 
 
 def _alarm(name: str, *, host: str = "", sides: tuple[dict[int, str], ...] = ()) -> DataDiffers:

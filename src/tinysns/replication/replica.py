@@ -94,7 +94,7 @@ class Replica:
         self.data = OwnData(settings, node, state, self._applier, self._problems, self.survey, self._reconsider)
         self._comparer = Comparer(settings, cluster_id, node, self.survey.peers, self.data, lambda: self.connected)
         self._scanner = Scanner(state, self._applier)
-        self.converter = Converter(settings, cluster_id, node, state, self._applier, self.data.load_mark)
+        self.converter = Converter(settings, cluster_id, node, state, self._applier, self.data.load_notes)
         self._reads = Reads(node.read_index)
         self._pending = Pending(self._reads.barrier, self._propose_again)
         self._new: list[Name] = []  # submitted in this event loop turn
@@ -118,7 +118,7 @@ class Replica:
         """Why this master refuses posts, although it serves; empty if it accepts them."""
         self._space = (False, "", "")  # the last state that `_note_space` has reported
         self._note_measurement()
-        self.data.load_mark()
+        self.data.load_notes()
         node.lazy(LAZY_MS)
         self._loop.add_reader(node.fileno(), self._poll)
 
@@ -461,7 +461,7 @@ class Replica:
         self._wanted_index = 0
         self._visible = self._state.applied_index
         self._node.installed(self._visible)
-        self.data.load_mark()
+        self.data.load_notes()
         # Commands inside the snapshot are not applied here one by one. Propose all pending commands again: the session
         # table answers those that took effect already.
         self._again = self._pending.names()

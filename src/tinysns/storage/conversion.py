@@ -68,6 +68,7 @@ class Conversion:
         copy.close()
         wrong_data.write_mark(copy.database(), wrong_data.read_mark(self._source))
         wrong_data.write_sources(copy.database(), wrong_data.read_sources(self._source))
+        wrong_data.write_progress(copy.database(), wrong_data.read_progress(self._source))
         return Staged(copy.database().parent, copy.applied_index)
 
     def discard(self) -> None:

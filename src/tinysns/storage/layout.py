@@ -98,7 +98,7 @@ def own_entries(folder: Path) -> list[Path]:
 
 def database_files(folder: Path) -> list[Path]:
     """Return the files of the database in this folder that exist. The database itself is the last one."""
-    notes = ("-copying", "-differs", "-differs.new", "-sources", "-sources.new")
+    notes = ("-copying", "-differs", "-differs.new", "-sources", "-sources.new", "-progress")
     names = (DATABASE + suffix for suffix in ("-wal", "-shm", "-journal", *notes, ""))
     return [folder / name for name in names if os.path.lexists(folder / name)]
 
