@@ -14,7 +14,7 @@ import pytest
 
 from tests.master.test_founding import settings
 from tests.waiting import until
-from tinysns.master import snapshot_sender
+from tinysns.master import master_service, snapshot_sender
 from tinysns.master.master_service import MIN_LEADING_SECONDS, MasterService
 from tinysns.master.snapshot_sender import MAX_TRANSFERS
 from tinysns.replication.replica import View
@@ -287,6 +287,34 @@ async def test_concurrent_digest_requests_read_the_state_once(tmp_path: Path, st
     goes_on.set()
     assert {answer.sha256 for answer in await asyncio.gather(first, *others)} == {"d"}
     assert len(reads) == 2, "those who came meanwhile share one that is not older than their question"
+
+
+async def test_digests_are_prompt_until_they_have_used_up_their_burst_and_then_get_a_small_share_of_a_core(
+    tmp_path: Path, state: StateMachine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    clock, pauses, scan_seconds = SimpleNamespace(wall=0.0, cpu=0.0), list[float](), 0.125
+
+    def digest() -> tuple[int, str]:
+        clock.wall, clock.cpu = clock.wall + scan_seconds, clock.cpu + scan_seconds
+        return 7, "d"
+
+    async def sleep(seconds: float) -> None:
+        pauses.append(seconds)
+        clock.wall += seconds
+
+    master = service(tmp_path, state, Standing(), digest)
+    monkeypatch.setattr(master_service, "asyncio", SimpleNamespace(sleep=sleep, to_thread=asyncio.to_thread))
+    monkeypatch.setattr(
+        master_service, "time", SimpleNamespace(monotonic=lambda: clock.wall, thread_time=lambda: clock.cpu)
+    )
+    for _ in range(2):
+        clock.wall += 86400  # earns only one burst
+        began, clock.cpu = clock.wall, 0.0
+        pauses.clear()
+        for _ in range(200):
+            await master.GetDigest(pb.DigestRequest(), Context())
+        assert not any(pauses[:8])
+        assert 0.04 < clock.cpu / (clock.wall - began) < 0.06
 
 
 async def test_without_certificates_no_port_shows_the_log(tmp_path: Path, state: StateMachine) -> None:

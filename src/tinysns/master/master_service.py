@@ -47,6 +47,8 @@ MIN_LEADING_SECONDS = 1.0
 CATCH_UP_SECONDS = 0.3
 # Some hundred small entries, which take a few milliseconds to decode.
 MAX_LOG_PAGE_BYTES = 32 * 1024
+# A digest reads the whole state, and anybody may request one. Beyond the burst, digests wait for their share of a core.
+DIGEST_CPU_SHARE, DIGEST_BURST_CPU_SECONDS = 0.05, 1.0
 
 
 class MasterService(master_pb2_grpc.MasterServicer):
@@ -73,7 +75,8 @@ class MasterService(master_pb2_grpc.MasterServicer):
         self._started_unix_ns = time.time_ns()  # for display
         self._replica, self._members, self._levels, self._state = replica, members, levels, state
         self._counters, self._router_links = counters, router_links
-        self._digest = SingleFlight(lambda: asyncio.to_thread(lookups.digest))  # each digest reads the whole state
+        self._lookups, self._digest = lookups, SingleFlight(self._paced_digest)
+        self._digests_paid_at = -math.inf  # when DIGEST_CPU_SHARE has made up for all earlier digests
         self._copies = SnapshotSender(self._copy_to, settings.data / "state")
         self._addresses = {m.node: m.address for m in settings.members}
 
@@ -208,6 +211,19 @@ class MasterService(master_pb2_grpc.MasterServicer):
     async def GetDigest(self, request: pb.DigestRequest, context: AnyContext) -> pb.StateDigest:
         applied_index, sha256 = await self._digest.get()
         return pb.StateDigest(applied_index=applied_index, sha256=sha256)
+
+    async def _paced_digest(self) -> tuple[int, str]:
+        await asyncio.sleep(
+            max(0, self._digests_paid_at - DIGEST_BURST_CPU_SECONDS / DIGEST_CPU_SHARE - time.monotonic())
+        )
+        return await asyncio.to_thread(self._charged_digest)
+
+    def _charged_digest(self) -> tuple[int, str]:
+        paid_at, began = max(self._digests_paid_at, time.monotonic()), time.thread_time()
+        try:
+            return self._lookups.digest()
+        finally:
+            self._digests_paid_at = paid_at + (time.thread_time() - began) / DIGEST_CPU_SHARE
 
     async def TransferLeadership(
         self, request: pb.TransferLeadershipRequest, context: AnyContext

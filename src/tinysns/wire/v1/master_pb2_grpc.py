@@ -99,7 +99,8 @@ class MasterServicer:
         raise NotImplementedError('Method not implemented!')
 
     def GetDigest(self, request, context):
-        """Returns a checksum of all data that clients can see, and the log index that it belongs to.
+        """Returns a checksum of all data that clients can see, and the log index that it belongs to. It reads the whole
+        database, so all callers together get 5 % of a core: a call can wait 20 times as long as the previous one took.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
