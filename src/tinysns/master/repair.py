@@ -9,6 +9,7 @@ it waits for the operator (replication/own_data.py).
 """
 
 import asyncio
+import contextlib
 import logging
 import shutil
 import time
@@ -43,6 +44,10 @@ _TRANSFER_SECONDS = 1.0  # between two handovers, because the successor may be r
 _BEYOND_ALL_ENTRIES = 1 << 62
 
 
+class _NoRoom(Exception):
+    """The announced snapshot would fill the disk, and this master could then neither vote nor start."""
+
+
 class Repair:
     """One repair. `on_problem` gets what it is waiting for. Raise Damaged if this master must not repair itself."""
 
@@ -53,6 +58,7 @@ class Repair:
         self._folder, self._found = settings.data / "state", corrupt.found
         self._leader, self._lost_peers = 0, {member.node for member in settings.members}
         self._transfer_at = 0.0
+        self._snapshot_bytes = 0  # as last announced; the corrupt file can be far smaller
         earlier = repairs.read(self._folder)
         self.count = earlier.count + 1 if earlier else 1
         """the recent repairs, with this one"""
@@ -100,20 +106,31 @@ class Repair:
 
     async def _fetch(self, node: raftnode.Node) -> snapshot_fetcher.Fetched:
         await asyncio.sleep(_LINK_SECONDS)
-        await self._wait_for_room()
-        return await snapshot_fetcher.fetch(
-            self._settings,
-            snapshot_fetcher.sources(self._settings, self._leader, self._lost_peers),
-            self._cluster_id,
-            node.status().first - 1,
-            lambda: Staging(self._folder, self._cluster_id),
-            self._report_rejections,
-        )
+        while True:
+            await self._wait_for_room()
+            with contextlib.suppress(_NoRoom):
+                return await snapshot_fetcher.fetch(
+                    self._settings,
+                    snapshot_fetcher.sources(self._settings, self._leader, self._lost_peers),
+                    self._cluster_id,
+                    node.status().first - 1,
+                    lambda: Staging(self._folder, self._cluster_id),
+                    self._report_rejections,
+                    self._require_room,
+                )
+
+    @property
+    def _needed_bytes(self) -> int:
+        return self._snapshot_bytes + reserve_bytes(self._settings) // 2
+
+    def _require_room(self, snapshot_bytes: int) -> None:
+        self._snapshot_bytes = snapshot_bytes
+        if shutil.disk_usage(self._settings.data).free < self._needed_bytes:
+            raise _NoRoom
 
     async def _wait_for_room(self) -> None:
         """The corrupt file stays until the snapshot is complete, because it could turn out to be the best copy."""
-        data = self._settings.data
-        needed_bytes = _database_bytes(self._folder) + reserve_bytes(self._settings) // 2
+        data, needed_bytes = self._settings.data, self._needed_bytes
         for make_room in (remove_leftovers, repairs.remove_file):
             await asyncio.to_thread(make_room, self._folder)
         while shutil.disk_usage(data).free < needed_bytes:

@@ -56,13 +56,21 @@ async def fetch(
     at_least_index: int,
     new_staging: Callable[[], Staging],
     on_rejected: Callable[[str], None] = lambda _: None,
+    on_size: Callable[[int], None] = lambda _: None,
 ) -> Fetched:
     """Return a staged snapshot at `at_least_index` or later. Ask `masters` in turn until one has sent it.
 
     After each round without a snapshot, `on_rejected` gets a sentence about the sources whose data cannot be used.
     It gets "" if there are none, and when another source begins to send.
+
+    `on_size` gets the bytes of each snapshot before any is stored. An exception of it ends this call.
     """
-    transfer = _Transfer(opener(settings.tls, MASTER), cluster_id, at_least_index, new_staging, lambda: on_rejected(""))
+
+    def staging_for(size_bytes: int) -> Staging:
+        on_size(size_bytes)
+        return new_staging()
+
+    transfer = _Transfer(opener(settings.tls, MASTER), cluster_id, at_least_index, staging_for, lambda: on_rejected(""))
     members = {member.inner or member.address: member for member in masters}
     while True:
         for address in sorted(members, key=lambda address: not transfer.resumes_at(address)):
@@ -102,7 +110,7 @@ class _Transfer:
         open_channel: Opener,
         cluster_id: str,
         at_least_index: int,
-        new_staging: Callable[[], Staging],
+        new_staging: Callable[[int], Staging],
         on_new_source: Callable[[], None],
     ) -> None:
         self._open_channel, self._new_staging, self._on_new_source = open_channel, new_staging, on_new_source
@@ -176,7 +184,7 @@ class _Transfer:
             log.info("resuming the snapshot from %s at byte %d of %d", address, first.offset_bytes, first.size_bytes)
         else:
             await self._discard()
-            self._download = _Download(address, first, await asyncio.to_thread(self._new_staging))
+            self._download = _Download(address, first, await asyncio.to_thread(self._new_staging, first.size_bytes))
         return self._download
 
     async def _finish(self, download: _Download, node: int) -> Staged:
