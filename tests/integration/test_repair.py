@@ -166,7 +166,7 @@ async def test_the_scan_finds_a_cold_page_and_its_repair_is_reported_until_clear
     await service.ready()
     await waiting.until(lambda: _is_healthy(service), pause_seconds=0.2)
     table, as_json = await sns(service, "h4", "status"), await sns(service, "h4", "status", "--json")
-    assert re.search(r"h4 has repaired its database .* wrong\s+checksum.* check", table.stdout, re.DOTALL)
+    assert re.search(r"h4 has repaired its database .*\swrong\s+checksum.* check", table.stdout, re.DOTALL)
     assert [m["name"] for m in json.loads(as_json.stdout)["masters"] if m["repair_cause"]] == [*victims]
     assert "tinysns_master_recent_repairs 1.0" in await metrics_of(service, "h4")
 

@@ -13,12 +13,13 @@ from tests.integration.test_repair import database_of, explanation, flip, repair
 from tests.integration.trusting_master import TRUSTING_MASTER
 from tests.replication import bad_disks
 from tinysns.domain.problems import Code
+from tinysns.storage.layout import INCOMING
 from tinysns.storage.recovery import log_of
 
 pytestmark = [pytest.mark.cluster, pytest.mark.root, pytest.mark.usefixtures("as_deployed")]
 
 
-@pytest.mark.parametrize("case", ["a wrong header", "an emptied file"])
+@pytest.mark.parametrize("case", ["a wrong header", "an emptied file", "a kill during the transfer"])
 async def test_a_master_without_room_for_the_snapshot_says_so_and_votes_until_it_has_room(
     make_service, monkeypatch, case
 ):
@@ -34,6 +35,9 @@ async def test_a_master_without_room_for_the_snapshot_says_so_and_votes_until_it
                 log_of(file).unlink(missing_ok=True)
                 os.truncate(file, 0) if case == "an emptied file" else flip(file, 0)
                 full.enter_context(disk.filled(but_bytes=36 << 20))
+                if case == "a kill during the transfer":
+                    file.parent.with_name(INCOMING).mkdir()
+                    (file.parent.with_name(INCOMING) / file.name).write_bytes(bytes(20 << 20))
 
             async def needed_mib() -> int:
                 cause = (await explanation(service, "h2", Code.DISK_FULL))["cause"]
