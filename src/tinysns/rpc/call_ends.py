@@ -16,6 +16,7 @@ import asyncio
 import inspect
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, TypeAlias
 
@@ -30,6 +31,17 @@ from tinysns.runtime.garbage import drop_tracebacks
 
 Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
 Serve: TypeAlias = Callable[[Any, AnyContext], Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Screened:
+    """The function of a unary method, with a check that can end a call before its request is read, which is cheaper."""
+
+    screen: Callable[[Any], Awaitable[None]]  # gets the context
+    serve: Serve
+
+    def __call__(self, request: Any, context: AnyContext) -> Any:
+        return self.serve(request, context)
 
 
 class CallEnds(grpc.aio.ServerInterceptor):
@@ -93,6 +105,8 @@ class CallEnds(grpc.aio.ServerInterceptor):
     async def _serve_single(
         self, serve: Serve, parse: Callable[[bytes], Any] | None, call: Call, _: object, context: AnyContext
     ) -> Any:
+        if isinstance(serve, Screened):
+            await serve.screen(context)
         claim, raw = Claim(self.budget.requests, call.peer, awaits_peer=True), None
         try:
             if not claim.try_set(MAX_RECEIVED_BYTES):

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
 
 import grpc
 
@@ -28,27 +28,19 @@ def failed(error: NotServing | Overloaded | Refused, *, definite: bool | None = 
             return CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "REFUSED", str(error))
 
 
-@asynccontextmanager
-async def errors_answered(context: Context, *, definite: bool) -> AsyncIterator[None]:
-    """End the call with the matching status if the block fails. `definite` is the default for errors without a value of
-    their own."""
-    try:
-        yield
-    except (NotServing, Overloaded, Refused) as e:
-        await failed(e).end(context, definite=definite)
-    except CallFailed as e:
-        await e.end(context, definite=definite)
-
-
-@asynccontextmanager
-async def time_limit(context: "Context | None", hold_seconds: float | None) -> AsyncIterator[None]:
+def time_limit(context: "Context | None", hold_seconds: float | None) -> AbstractAsyncContextManager[None]:
     """Raise NotServing if the block takes longer than `hold_seconds`. If the call has a deadline, only that applies."""
-    limit = hold_seconds if context is None or context.time_remaining() is None else None
+    has_deadline = context is not None and context.time_remaining() is not None
+    return nullcontext() if hold_seconds is None or has_deadline else _limited(hold_seconds)
+
+
+@asynccontextmanager
+async def _limited(seconds: float) -> AsyncIterator[None]:
     try:
-        async with asyncio.timeout(limit):
+        async with asyncio.timeout(seconds):
             yield
     except TimeoutError:
-        raise timed_out(limit or 0.0) from None
+        raise timed_out(seconds) from None
 
 
 def overloaded(error: Overloaded, *, definite: bool) -> CallFailed:

@@ -11,15 +11,17 @@ from typing import Any, TypeAlias
 import grpc
 from grpc_status import rpc_status
 
+from tinysns.domain.names import Refused
 from tinysns.domain.problems import Code
-from tinysns.replication.interface import Submitter
+from tinysns.replication.interface import NotServing, Overloaded, Submitter
 from tinysns.rpc import budget, calls
+from tinysns.rpc.call_ends import Screened
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES
-from tinysns.rpc.failures import unknown_user
+from tinysns.rpc.failures import CallFailed, unknown_user
 from tinysns.rpc.raw import Context, parse
 from tinysns.rpc.server import Handlers
 from tinysns.runtime.limiter import Deadline
-from tinysns.service.call_limits import errors_answered, joined_if_fitting, time_limit
+from tinysns.service.call_limits import failed, joined_if_fitting, time_limit
 from tinysns.service.reads import pages
 from tinysns.service.reads.admission import proof_of, verify
 from tinysns.service.reads.load import refusal
@@ -71,13 +73,18 @@ class SnsService:
         """Count a read, and shed it first, with a status that is ready: even so, a rejection costs part of a page."""
         requests, saturation = self._counters.requests, self._counters.saturation
 
+        async def shed_if_late(context: Context) -> None:
+            if saturation.backlog.has_used_up(context.time_remaining()):
+                saturation.backlog.note_call(Code.OVERLOADED)
+                saturation.note_queued_reads()  # these rejections can stop the growth of the backlog
+                requests.record(method, Result.SHED)
+                await context.abort_with_status(_REFUSAL)
+
         async def serve(raw: bytes, context: Context) -> bytes | None:
             if raw == _HEALTH_CHECK:
                 return await handler(raw, context)
             saturation.backlog.note_call(Code.OVERLOADED)
-            if is_late := saturation.backlog.has_used_up(context.time_remaining()):
-                saturation.note_queued_reads()  # these rejections can stop the growth of the backlog
-            if is_late or self._reads.sheds_new_call():
+            if self._reads.sheds_new_call():
                 requests.record(method, Result.SHED)
                 await context.abort_with_status(_REFUSAL)
             try:
@@ -87,7 +94,7 @@ class SnsService:
                 saturation.backlog.note_cancellation(context.time_remaining())
                 raise
 
-        return _answering(serve)
+        return Screened(shed_if_late, _answering(serve))
 
     async def write(self, shared: bool, _: object, context: Context) -> None:
         await WriteStream(context, self._submitter, self._counters, self._hold_seconds, shared=shared).serve(self._hub)
@@ -152,9 +159,15 @@ async def _next_posts(feed: Feed, context: Context) -> bytes | None:
 
 
 def _answering(handler: _Handler, *, definite: bool = True) -> _Handler:
+    """End a call that fails with the matching status. `definite` applies to errors without a value of their own."""
+
     async def answer(request: Any, context: Context) -> bytes | None:
-        async with errors_answered(context, definite=definite):
+        try:
             return await handler(request, context)
+        except (NotServing, Overloaded, Refused) as e:
+            await failed(e).end(context, definite=definite)
+        except CallFailed as e:
+            await e.end(context, definite=definite)
 
     return answer
 
