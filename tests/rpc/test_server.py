@@ -27,6 +27,7 @@ from tinysns.rpc.budget import MAX_RECEIVED_BYTES
 from tinysns.rpc.callers import ANYBODY
 from tinysns.rpc.channels import Options
 from tinysns.rpc.server import Server, keepalive
+from tinysns.rpc.sockets import borrowed
 from tinysns.runtime.errors import CannotStart
 
 CALLERS = dict.fromkeys(("/test.Test/Stream", "/test.Test/Wait"), ANYBODY)
@@ -104,7 +105,7 @@ async def test_a_connection_has_a_short_send_queue_from_its_start(monkeypatch: p
         await reader.read(1)
         limits = []
         for descriptor in os.listdir("/proc/self/fd"):
-            with suppress(OSError), lost_hosts.borrowed(int(descriptor)) as connection:
+            with suppress(OSError), borrowed(int(descriptor)) as connection:
                 if connection.getpeername() and connection.getsockname()[1:2] == (port,):
                     limits.append(connection.getsockopt(socket.IPPROTO_TCP, lost_hosts.TCP_NOTSENT_LOWAT))
         writer.close()

@@ -27,7 +27,7 @@ argument_specs:
         default: 0
         description: >-
           New calls of one method that may wait for a master, after which further ones fail with CANCELLED. Set 200 if
-          gRPC stubs overload it and course clients use a router; 0 keeps all
+          gRPC stubs with short deadlines overload it and course clients use a router; 0 means 30000
         example: 200
       master_keep_entries:
         type: int

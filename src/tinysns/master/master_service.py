@@ -26,6 +26,7 @@ from tinysns.replication.interface import NotServing, Overloaded
 from tinysns.replication.replica import Replica
 from tinysns.rpc.failures import AnyContext, CallFailed
 from tinysns.rpc.problems import encode_problem
+from tinysns.runtime.memory import resident_bytes
 from tinysns.runtime.metrics import Figure
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.single_flight import SingleFlight
@@ -186,7 +187,7 @@ class MasterService(master_pb2_grpc.MasterServicer):
             snapshots_installed=replica.snapshots_installed,
             free_bytes=status.free_bytes,
             free_inodes=status.free_inodes,
-            resident_bytes=_resident_bytes(),
+            resident_bytes=resident_bytes(),
             release=__version__,
             started_unix_ns=self._started_unix_ns,
             fsyncs=status.fsyncs,
@@ -264,11 +265,6 @@ class MasterService(master_pb2_grpc.MasterServicer):
             sentence = f"{name} cannot read its log after entry {request.after_index}; try again"
             raise CallFailed(StatusCode.UNAVAILABLE, "NOT_YET", sentence)
         return pb.LogPage(entries=[summarize(*entry) for entry in entries], last_index=self._node.status().last)
-
-
-def _resident_bytes() -> int:
-    pages = int(Path("/proc/self/statm").read_text().split()[1])
-    return pages * os.sysconf("SC_PAGE_SIZE")
 
 
 def figures_of_repair(recent_repairs: int, *, is_serving: bool = False) -> Iterator[Figure]:

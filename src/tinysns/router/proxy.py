@@ -10,6 +10,7 @@ each open stream. The library alone decides when to leave a master.
 import asyncio
 import contextlib
 import math
+from collections import Counter
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import aclosing
 
@@ -26,7 +27,7 @@ from tinysns.domain.writes import Answer, Write
 from tinysns.router.course_messages import CourseMessages, MessageOf
 from tinysns.router.policy import Routing
 from tinysns.rpc import calls
-from tinysns.rpc.budget import claim_for_replies
+from tinysns.rpc.budget import claim_for_replies, require_for_reply
 from tinysns.rpc.call_id import random_session
 from tinysns.rpc.channels import MANY_CALLS
 from tinysns.rpc.failures import CallFailed, passed_on
@@ -53,6 +54,7 @@ class Proxy:
         self._connected = asyncio.Event()
         self._reads = asyncio.Semaphore(MAX_RUNNING_READS)
         self._answered_at = 0.0  # of the last read, in loop time
+        self._reply_bytes = Counter[str]()  # of the last read, by method
         self._messages = CourseMessages()
         self._poller = Poller()
         self._timelines = 0  # that are open
@@ -77,7 +79,12 @@ class Proxy:
         return _ProxySession(self.connect, writes)
 
     async def read(self, interface: Interface, method: str, request: bytes, seconds: float) -> bytes:
-        return await self._read(f"/{interface.service}/{method}", request, seconds)
+        """Claim room for a reply like the last one first. Otherwise, unread calls would fill the queue of reads."""
+        path = f"/{interface.service}/{method}"
+        require_for_reply(self._reply_bytes[path])
+        reply = await self._read(path, request, seconds)
+        self._reply_bytes[path] = len(reply)
+        return reply
 
     async def has_timeline(self, user: str, seconds: float) -> bool:
         """Ask all masters, because timelines stay on a master when another one leads."""

@@ -29,7 +29,7 @@ SHORT_BYTES = 16 * 1024
 # RESOURCE_EXHAUSTED, because parsing it would block the event loop.
 MAX_RECEIVED_BYTES = 1024 * 1024
 REQUESTS_BYTES = 48 * 1024 * 1024  # less than the writes that consensus accepts, so that they wait instead of failing
-REPLIES_BYTES = 48 * 1024 * 1024  # more than the budget of timelines, which first makes their pages short
+REPLIES_BYTES = 96 * 1024 * 1024  # more than the budget of timelines, which first makes their pages short
 WRITES_BYTES = 32 * 1024 * 1024
 # A queue that serves its oldest call first would get to each one just before its deadline. So a unary call waits only
 # for this share of its time, or else for MAX_WAIT_SECONDS, which is that share of the published deadline.

@@ -10,21 +10,21 @@
 
 import asyncio
 import logging
-import os
 import time
 from collections import Counter
 from collections.abc import Callable, Collection
-from pathlib import Path
 
 from tinysns.rpc import sockets
 from tinysns.rpc.budget import Budget
 from tinysns.rpc.room import Claim, Room
 from tinysns.rpc.sockets import Address, Traffic
 from tinysns.runtime.log_limit import LogLimit
+from tinysns.runtime.memory import resident_bytes
 
 log = logging.getLogger(__name__)
 
 CHECK_SECONDS = 0.25
+_SHORT_CHECK_SECONDS = 0.1  # while a room is short
 STALLED_SECONDS = 0.5
 SLOW_SECONDS = 30.0
 _MIN_MOVED_BYTES = 2048  # more than pings, and less than the slowest line carries
@@ -45,13 +45,13 @@ class Evictions:
         self._log = LogLimit(log)
         self._waits: dict[Claim, tuple[int, float]] = {}  # the version of each, and since when it has waited
         self._moves: dict[Address, tuple[int, float]] = {}  # the bytes of each connection, and when they last rose
-        self._start_bytes = self._peak_bytes = _resident_bytes()
+        self._start_bytes = self._peak_bytes = resident_bytes()
 
     async def run(self) -> None:
         """Run for ever."""
         budget = self._budget
         while True:
-            await asyncio.sleep(CHECK_SECONDS)
+            await asyncio.sleep(_SHORT_CHECK_SECONDS if self._waits else CHECK_SECONDS)
             await self._evict_senders()
             if short := [room for room in (budget.requests, budget.replies, budget.writes) if room.is_short]:
                 self._evict_holders(short, await sockets.traffic(self._ports))
@@ -115,7 +115,7 @@ class Evictions:
 
         Freed memory seldom returns to the system, so only a new peak counts.
         """
-        size_bytes = _resident_bytes()
+        size_bytes = resident_bytes()
         growth_bytes = size_bytes - self._peak_bytes
         if growth_bytes < _MIN_GROWTH_BYTES:
             return 0
@@ -126,11 +126,3 @@ class Evictions:
     def _evict(self, client: Address, traffic: Traffic, why: str) -> None:
         self._log.warn(f"disconnecting the client at {client[0]}, port {client[1]}: {why}")
         sockets.disconnect(client, traffic.descriptor)
-
-
-def _resident_bytes() -> int:
-    """Return 0 if no descriptor is free."""
-    try:
-        return int(Path("/proc/self/statm").read_bytes().split()[1]) * os.sysconf("SC_PAGE_SIZE")
-    except OSError:
-        return 0

@@ -99,7 +99,7 @@ class Intake(NamedTuple):
 
     unaccepted: int = 0  # they wait in gRPC's core, or it has rejected them
     dead: int = 0  # their callers had left when Python read their requests
-    is_limited: bool = False  # by `max_waiting_calls`. Otherwise, the core rejects almost none
+    is_limited: bool = False  # by `max_waiting_calls`. Otherwise, calls can wait for seconds
 
 
 class Handlers:

@@ -1,7 +1,7 @@
 """Notice that calls arrive faster than this master can accept them.
 
 Such calls wait in gRPC's core, where no limiter sees them. This *backlog* grows until they expire there or right
-afterwards, or until `max_waiting_calls` rejects them. So an interval on a busy master is a sign of overload if the
+afterwards, or until the core drops them (rpc/server.py). So an interval on a busy master is a sign of overload if the
 backlog and its rejections grow, or if many calls expire, however short their deadlines are.
 """
 
