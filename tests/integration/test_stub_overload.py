@@ -1,4 +1,4 @@
-"""Generated stubs do not limit their calls. Operators see their overload, and one setting keeps the throughput up."""
+"""Generated stubs do not limit their calls. Operators see their overload, and the throughput stays up."""
 
 import asyncio
 import time
@@ -12,6 +12,7 @@ import pytest
 from bench.stub import channel_to
 from chaos.hosts.local_inventory import inventory_of
 from chaos.hosts.status import observe
+from tests.direct import plain_channel
 from tests.integration.course_clients import SNS, User
 from tests.integration.stub_traffic import new_key
 from tests.integration.traffic import Traffic
@@ -46,17 +47,19 @@ class Callers:
         except grpc.aio.AioRpcError as e:
             self.ends[e.code().name] += 1
 
-    async def overload(self, deadlines: int) -> float:
-        """Offer twice the capacity for so many deadlines. Return the goodput after the first two, as a share of it."""
-
+    async def capacity(self) -> float:
         async def one_by_one() -> None:
             for _ in range(60):
                 await self.call()
 
         began = time.monotonic()
         await asyncio.gather(*(one_by_one() for _ in range(16)))
-        capacity = 16 * 60 / (time.monotonic() - began)
-        seconds = max(1.0, 1000 / capacity)  # on a busy machine, all takes longer
+        return 16 * 60 / (time.monotonic() - began)
+
+    async def overload(self, deadlines: int, min_seconds: float = 1.0) -> float:
+        """Offer twice the capacity for so many deadlines. Return the goodput after the first two, as a share of it."""
+        capacity = await self.capacity()
+        seconds = max(min_seconds, 1000 / capacity)  # on a busy machine, all takes longer
         async with asyncio.TaskGroup() as tasks:
             began, offered = time.monotonic(), 0
             while (passed := time.monotonic() - began) < deadlines * seconds:
@@ -123,12 +126,25 @@ async def test_with_the_setting_twice_the_load_leaves_most_of_the_goodput(
         await until(is_kept, "a round keeps its goodput", 240)
 
 
+@pytest.mark.minutes
+@pytest.mark.parametrize("kind", [Code.OVERLOADED, Code.WRITES_OVERLOADED])
+async def test_by_default_the_published_deadline_keeps_most_of_the_goodput(
+    make_service: Callable[..., LocalCluster], kind: Code
+) -> None:
+    async def is_kept() -> bool:
+        return await callers.overload(3, 15) >= 0.6 and "CANCELLED" in callers.ends
+
+    async with callers_of(make_service(1), kind) as callers:
+        await until(is_kept, "a round keeps its goodput", 240)
+
+
 async def test_by_default_a_large_burst_succeeds(make_service: Callable[..., LocalCluster]) -> None:
     service = make_service(1)
-    async with callers_of(service), grpc.aio.insecure_channel(service.masters["h1"]) as without_config:
+    async with callers_of(service), plain_channel(service.masters["h1"]) as without_config:
         callers = Callers(without_config, Code.OVERLOADED)  # the config's timeout is too short for a busy machine
-        await asyncio.gather(*(callers.call(600) for _ in range(3000)))
-    assert callers.ends == {"OK": 3000}
+        calls = min(3000, int(2 * await callers.capacity()))  # a fifth of what may wait, however busy the machine is
+        await asyncio.gather(*(callers.call(600) for _ in range(calls)))
+    assert callers.ends.keys() == {"OK"}
 
 
 async def test_library_and_course_clients_notice_no_limit_even_in_a_failover(
