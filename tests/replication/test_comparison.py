@@ -25,7 +25,7 @@ from tinysns.domain.writes import Deletion, Follow, Login, Outcome, Post, Regist
 from tinysns.master.member_changes import Members
 from tinysns.replication import applier, comparer, snapshot_fetcher
 from tinysns.replication.interface import NotServing
-from tinysns.storage import wrong_data
+from tinysns.storage import parts, wrong_data
 from tinysns.storage.integrity import expected_tables
 from tinysns.storage.lookups import Lookups
 from tinysns.wire.v1 import master_pb2 as pb
@@ -279,7 +279,7 @@ async def test_a_new_leader_continues_the_pass(tmp_path, monkeypatch):
 
 
 class Reports:
-    """Plays the leader for the only member of a cluster. Slices lie between names of users."""
+    """Plays the leader for the only member of a cluster. Slices lie between names of users, unless `fields` differ."""
 
     def __init__(self, member, *, restarts=False):
         self._member, self._restarts = member, restarts
@@ -347,6 +347,20 @@ async def test_a_copy_is_confirmed_although_a_voter_is_absent_in_each_pass(tmp_p
         await report("b", "")
         assert member.replica.data.sources == {2}
         await report("", "b")
+        assert not member.replica.data.sources
+
+
+async def test_a_copy_is_not_confirmed_by_an_earlier_pass_that_skips_its_newest_posts(tmp_path):
+    async with only_member(tmp_path) as member:
+        wrong_data.write_sources(member.state.database(), {2})
+        await restart(member)
+        report = Reports(member).is_wrong_after
+        start, middle = {"post_keys": ""}, {"post_keys": '["ann", 5]'}
+        skipped = parts.past_new_posts({"post_keys": json.dumps(["ann", 1 << 40])}, index=1)
+        for cursor, next_cursor in ((middle, skipped), (skipped, {}), (start, middle)):
+            await report("", "", cursor=cursor, next_cursor=next_cursor)
+        assert member.replica.data.sources == {2}
+        await report("", "", cursor=middle, next_cursor=skipped)  # this pass skips only posts after the snapshot
         assert not member.replica.data.sources
 
 

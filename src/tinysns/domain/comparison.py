@@ -85,6 +85,9 @@ class Coverage:
                 ranges[part] = _merged((*ranges.get(part, ()), (_bound(cursor.get(part, "")), last)))
         return type(self)(ranges)
 
+    def has_first_slice(self) -> bool:
+        return any(ranges[0][0] == _START for ranges in self.ranges.values())
+
     def is_whole(self, parts: Collection[str]) -> bool:
         return all(self.ranges.get(part) == ((_START, _END),) for part in parts)
 

@@ -137,7 +137,7 @@ class OwnData:
         # In an undecided slice, a member with a mark may have differed without causing a dispute.
         if wrong_part or report.disputed or (report.is_undecided and self._alarm):
             self._progress = replace(self._progress, confirmed=Coverage())
-        elif is_compared and not report.is_undecided and (self._alarm or self.sources):
+        elif is_compared and (self._alarm or self.sources) and self._confirms_its_range(report):
             self._progress = replace(self._progress, confirmed=_with_slice(self._progress.confirmed, report))
         if self._progress.confirmed.is_whole(parts.PARTS):
             self._progress = replace(self._progress, confirmed=Coverage())
@@ -155,6 +155,11 @@ class OwnData:
     def _is_replaced(self) -> bool:
         """Whether another file has become the database, and its notes are not loaded yet."""
         return self._state.database() != self._database
+
+    def _confirms_its_range(self, report: pb.SliceReport) -> bool:
+        """A pass skips posts that are newer than itself. If it began before the copy or the doubt, they matter."""
+        began_later = is_first_slice(report.cursor) or self._progress.confirmed.has_first_slice()
+        return not report.is_undecided and (began_later or not parts.has_skipped_posts(report.next_cursor))
 
     def _note_compared(self, report: pb.SliceReport) -> None:
         compared = _with_slice(self._progress.compared, report)

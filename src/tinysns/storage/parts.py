@@ -146,6 +146,12 @@ def past_new_posts(cursor: Cursor, index: int) -> Cursor:
     return {**cursor} | {name: json.dumps([key[0], FOREVER]) for name, key in keys.items() if key[1] > end_of(index)}
 
 
+def has_skipped_posts(cursor: Cursor) -> bool:
+    """Return whether `past_new_posts` has moved this cursor."""
+    keys = (key for name, key in cursor.items() if name in PARTS and PARTS[name].table == "posts")
+    return any(json.loads(key)[1] == FOREVER for key in keys)
+
+
 def _left_out(database: apsw.Connection) -> set[str]:
     """Return the parts in which intact masters can differ."""
     names = {"post_keys"} if lacks_post_keys(database) else set[str]()  # its disk had no room for the index
