@@ -202,7 +202,7 @@ class _Context:
             self._handler = handler = await self._connection.server.find(SimpleNamespace(method=self._call.method))
             if handler is None:
                 await self.abort(StatusCode.UNIMPLEMENTED, "Method not found!")
-            serve = handler.unary_unary or handler.unary_stream or handler.stream_stream
+            serve = handler.unary_unary or handler.unary_stream or handler.stream_unary or handler.stream_stream
             answer = await serve(self._each_request() if handler.request_streaming else await self.read(), self)
             if not handler.response_streaming:
                 await self.write(answer)
