@@ -47,7 +47,9 @@ def _compare_states(inventory: Inventory, recorder: RunRecorder, slow_hosts: Con
     found: dict[str, Digest] = {}
 
     def attempt() -> None:
-        found.update(complete(digests(inventory)))
+        # Masters pace their digests, so a second one is worth its wait only once they have caught up.
+        if not found or len({one.applied_index for one in look(inventory).masters if not one.unreachable}) == 1:
+            found.update(complete(digests(inventory)))
         if len({one.applied_index for one in found.values()}) != 1:
             raise NotYet("the masters are at different log indexes")
 
