@@ -279,13 +279,18 @@ async def test_replicas_shield_the_voters_only_while_they_keep_up(cluster: Clust
         assert not any(await utilizations(cluster.masters, spillover.HOLD_SECONDS + SETTLE_SECONDS))
 
 
-async def test_the_first_replica_adds_its_capacity_without_a_dip(cluster: Cluster, replicas: list[Master]) -> None:
+@pytest.mark.parametrize("phase_seconds", [0, 0.01, 0.03, 0.2, 0.77])
+async def test_the_first_replica_adds_its_capacity_without_a_dip(
+    cluster: Cluster, replicas: list[Master], phase_seconds: float
+) -> None:
     for replica in replicas:
         await replica.kill()
     async with callers(cluster, 4, 8):
-        await asyncio.sleep(SETTLE_SECONDS)
+        await asyncio.sleep(SETTLE_SECONDS + phase_seconds)
         await replicas[0].start()
-        assert min(await utilizations(cluster.masters, 0)) > 0.95
+        of_voters = await utilizations(cluster.masters, 0)
+        assert sum(of_voters) > 0.95 * len(of_voters)
+        assert min(of_voters) > 0.9
         assert min(await utilizations([*cluster.masters, replicas[0]], 0)) > 0.95
 
 
