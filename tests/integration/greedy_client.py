@@ -1,6 +1,6 @@
 """A client that sends too much, or does not read: python -m tests.integration.greedy_client CASE ADDRESS
 
-It prints a line once its calls have started. A case that *hangs* then stops itself, like a laptop that is closed.
+It prints the number of its calls once they have started. A case that *hangs* then stops itself, like a closed laptop.
 """
 
 import asyncio
@@ -40,11 +40,17 @@ def long_posts(address):
     return unary(address, _SNS + "CreatePost", request, 1, 1500)
 
 
+async def later(message):
+    """The server then waits on all streams at once, and gRPC receives their messages side by side."""
+    await asyncio.sleep(1.5)
+    yield message
+
+
 async def long_writes(address):
     command = pb.Command(session=1, number=1, post=pb.Post(author=SPAMMER, texts=15 * [TEXT]))
     message = pb.Commands(commands=[command]).SerializeToString()
     (channel,) = await connections(address, 1)
-    return [channel.stream_stream(_SNS + "Writes")(iter([message])) for _ in range(1500)]
+    return [channel.stream_stream(_SNS + "Writes")(later(message)) for _ in range(2500)]
 
 
 async def timelines(address):
@@ -67,7 +73,7 @@ async def course_lists(address):
 async def long_course_messages(address):
     message = Message(username=SPAMMER, msg=15 * TEXT).SerializeToString()
     (channel,) = await connections(address, 1)
-    return [channel.stream_stream("/csce438.SNSService/Timeline")(iter([message])) for _ in range(1500)]
+    return [channel.stream_stream("/csce438.SNSService/Timeline")(later(message)) for _ in range(2500)]
 
 
 CASES = {  # how to start its calls, and whether it hangs
@@ -87,7 +93,7 @@ async def main(case, address):
     start, hangs = CASES[case]
     calls = await start(address)
     await asyncio.sleep(0.3)
-    print("started", flush=True)
+    print(len(calls), flush=True)
     if hangs:
         os.kill(os.getpid(), signal.SIGSTOP)
     for call in calls:

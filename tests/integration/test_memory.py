@@ -19,13 +19,14 @@ from tinysns.wire.v1.sns_pb2_grpc import SnsStub
 pytestmark = [pytest.mark.cluster, pytest.mark.minutes]
 
 CLUSTER = {"hosts": 1}
-LIMIT_BYTES = 1 << 30  # the formula's constant part. Each case asks for more than that
+BASE_BYTES, CALL_BYTES = 1 << 30, 96 << 10
+CAP_BYTES = 2 << 30  # it also counts pages that were never used
 USERS = [f"{number:064}" for number in range(50_000)]  # a list of 3 MB
-SECONDS = 4
+SECONDS = 5
 
 
-def size_bytes(pid, field):
-    return int(re.findall(rf"{field}:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) << 10
+def peak_bytes(pid):
+    return int(re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) << 10
 
 
 @pytest.fixture
@@ -38,8 +39,10 @@ async def pids(service):
             await asyncio.gather(*map(session.login, [AUTHOR, READER, SPAMMER, *USERS]))
             await session.follow(READER, AUTHOR)
             await asyncio.gather(*(session.post(AUTHOR, [TEXT]) for _ in range(20)))
-        for pid in pids.values():  # unused stacks count as data too
-            resource.prlimit(pid, resource.RLIMIT_DATA, 2 * (size_bytes(pid, "VmData") + LIMIT_BYTES,))
+        for pid in pids.values():
+            resource.prlimit(pid, resource.RLIMIT_DATA, (CAP_BYTES, CAP_BYTES))
+    for pid in pids.values():
+        Path(f"/proc/{pid}/clear_refs").write_text("5")  # resets the peak
     return pids
 
 
@@ -63,7 +66,7 @@ async def test_a_greedy_client_exhausts_no_server_and_fails_no_other_client(serv
     command = (sys.executable, "-m", "tests.integration.greedy_client", case, address)
     greedy = await asyncio.create_subprocess_exec(*command, stdout=asyncio.subprocess.PIPE)
     try:
-        assert await greedy.stdout.readline() == b"started\n"
+        calls = int(await greedy.stdout.readline())
         async with plain_channel(service.masters["h1"]) as master, plain_channel(service.router) as router:
             end = time.monotonic() + SECONDS
             while time.monotonic() < end:
@@ -72,4 +75,4 @@ async def test_a_greedy_client_exhausts_no_server_and_fails_no_other_client(serv
         if greedy.returncode is None:
             greedy.kill()
         await greedy.wait()
-    assert max(size_bytes(pid, "VmHWM") for pid in pids.values()) < LIMIT_BYTES
+    assert max(map(peak_bytes, pids.values())) < BASE_BYTES + CALL_BYTES * calls

@@ -88,7 +88,7 @@ class Line(BlackHole):
 async def test_a_connection_is_closed_only_if_it_stalls_and_is_in_the_way(
     monkeypatch, caplog, is_upload, room_mib, stall_seconds, line_seconds, code
 ):
-    monkeypatch.setattr(budget, "REQUESTS_BYTES" if is_upload else "REPLIES_BYTES", room_mib * MIB)
+    monkeypatch.setattr(budget, "UPLOADS_BYTES" if is_upload else "REPLIES_BYTES", room_mib * MIB)
     if line_seconds:
         monkeypatch.setattr(evictions, "STALLED_SECONDS", 1.5)  # the line shares this process, which can be busy
 
@@ -129,3 +129,23 @@ async def test_a_call_that_gets_no_room_in_time_is_rejected_before_its_deadline(
         await waiting.until(lambda: served == [MIB, MIB])
         go_on.set()
         assert [await call for call in calls] == [b"", b""]
+
+
+async def test_slow_uploads_delay_no_other_connection(monkeypatch):
+    monkeypatch.setattr(budget, "UPLOADS_BYTES", MIB)
+    monkeypatch.setattr(budget, "REQUESTS_BYTES", MIB)
+    monkeypatch.setattr(evictions, "STALLED_SECONDS", 600)
+
+    async def serve(request, _):
+        return request
+
+    async with AsyncExitStack() as stack:
+        (port,) = await stack.enter_async_context(serving("Wait", grpc.unary_unary_rpc_method_handler(serve)))
+        line = Line(port, 0)
+        slow = await stack.enter_async_context(plain_channel(f"127.0.0.1:{await line.start()}"))
+        other = await stack.enter_async_context(plain_channel(f"127.0.0.1:{port}"))
+        upload = slow.unary_unary("/test.Test/Wait")(bytes(MIB))
+        for request in 10 * [b"short", bytes(MIB)]:
+            assert await other.unary_unary("/test.Test/Wait")(request, timeout=25) == request
+        line.go_on.set()
+        assert len(await upload) == MIB

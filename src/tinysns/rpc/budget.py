@@ -2,12 +2,14 @@
 
 | part     | what it counts                                          | without room                                  |
 |----------|---------------------------------------------------------|-----------------------------------------------|
-| requests | a request, from before it is read until it is served    | it is not read, so flow control stops it      |
+| uploads  | a unary request that is arriving, at the largest size   | it is not read, so flow control stops it      |
+| requests | a request that has arrived, until it is served          | it waits, and its stream is not read further  |
 | replies  | a reply or a page of a timeline, until it is sent       | it is dropped, and made again in its turn     |
 | writes   | the message of a stream, while gRPC has a copy of it    | it waits                                      |
 
 Each part has its own room, so that what waits in one part never keeps the next one from draining it. A message of up to
-SHORT_BYTES counts only while it is read, because its call takes more memory than that.
+SHORT_BYTES counts only as an upload, because its call takes more memory than that. gRPC reveals the size of a request
+only at its end, so most uploads count for far too much, and each connection may have one whatever the others do.
 
 CallEnds counts unary messages, and handlers count those of streams. They find the budget through their task's context.
 """
@@ -15,19 +17,18 @@ CallEnds counts unary messages, and handlers count those of streams. They find t
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc
 
 from tinysns.rpc.failures import AnyContext, CallFailed
 from tinysns.rpc.room import Claim, NoRoom, Room
 
-T = TypeVar("T")
-
 SHORT_BYTES = 16 * 1024
 # Fits the largest batch of posts (domain/names.py) in its encoded form. A call with a longer message fails with
 # RESOURCE_EXHAUSTED, because parsing it would block the event loop.
 MAX_RECEIVED_BYTES = 1024 * 1024
+UPLOADS_BYTES = 384 * 1024 * 1024  # a connection gets a fifth, which is enough to fill a line with a long round trip
 REQUESTS_BYTES = 48 * 1024 * 1024  # less than the writes that consensus accepts, so that they wait instead of failing
 REPLIES_BYTES = 96 * 1024 * 1024  # more than the budget of timelines, which first makes their pages short
 WRITES_BYTES = 32 * 1024 * 1024
@@ -37,11 +38,11 @@ _WAIT_SHARE = 2 / 3
 MAX_WAIT_SECONDS = 10
 MAX_WAITING_CLAIMS = 8_000  # of one connection, so that it leaves most of a port's calls to the others
 _RETRY_SECONDS = 1.0
-_EXPECTED_SECONDS = 0.25  # a stream that sends nothing for so long is idle, and needs no room
 
 
 class Budget:
     def __init__(self) -> None:
+        self.uploads = Room(UPLOADS_BYTES, admits_all=True)
         self.requests, self.replies, self.writes = Room(REQUESTS_BYTES), Room(REPLIES_BYTES), Room(WRITES_BYTES)
 
 
@@ -114,18 +115,6 @@ def claim_for_replies() -> Claim:
     """Return a claim for what waits until the client of the current stream reads it."""
     call = _current.get()
     return Claim(call.budget.replies if call else Room(REPLIES_BYTES), call.peer if call else "", awaits_peer=True)
-
-
-async def expecting_long(receive: Callable[[], Awaitable[T]]) -> T:
-    """Receive a message of the current stream that is probably long, and about to arrive."""
-    claim = claim_for_requests()
-    await claim.wait_for(MAX_RECEIVED_BYTES)
-    timer = asyncio.get_running_loop().call_later(_EXPECTED_SECONDS, claim.set, 0)
-    try:
-        return await receive()
-    finally:
-        timer.cancel()
-        claim.set(0)
 
 
 def write(context: AnyContext, message: bytes) -> Awaitable[None]:

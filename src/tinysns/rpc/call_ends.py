@@ -107,17 +107,21 @@ class CallEnds(grpc.aio.ServerInterceptor):
     ) -> Any:
         if isinstance(serve, Screened):
             await serve.screen(context)
-        claim, raw = Claim(self.budget.requests, call.peer, awaits_peer=True), None
+        upload, raw = Claim(self.budget.uploads, call.peer, awaits_peer=True), None
+        request = Claim(self.budget.requests, call.peer)
         try:
-            if not claim.try_set(MAX_RECEIVED_BYTES):
-                await wait_in_time(claim, MAX_RECEIVED_BYTES, context, definite=False)  # gRPC may have sent it before
+            if not upload.try_set(MAX_RECEIVED_BYTES):
+                await wait_in_time(upload, MAX_RECEIVED_BYTES, context, definite=False)  # gRPC may have sent it before
             if (raw := await receive(context)) is None:
                 raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "NO_REQUEST", "the call has no request; send one")
-            claim.awaits_peer = False
-            claim.set(len(raw) if len(raw) > SHORT_BYTES else 0)
+            if len(raw) > SHORT_BYTES and not request.try_set(len(raw)):
+                upload.awaits_peer = False
+                await wait_in_time(request, len(raw), context, definite=False)
+            upload.set(0)
             return await call.with_room(partial(serve, parse(raw) if parse else raw, context), context)
         finally:
-            claim.set(0)
+            upload.set(0)
+            request.set(0)
             self.dead_calls += raw is None
 
 

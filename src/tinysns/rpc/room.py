@@ -42,7 +42,10 @@ class Account:
 
 
 class Room:
-    def __init__(self, size_bytes: int) -> None:
+    """`admits_all`: the first claim of a connection never waits, even if that exceeds the room."""
+
+    def __init__(self, size_bytes: int, *, admits_all: bool = False) -> None:
+        self.admits_all = admits_all
         self.size_bytes = self.free_bytes = size_bytes
         self.accounts: dict[str, Account] = {}  # by peer
         self.claims = set["Claim"]()  # that hold room
@@ -139,4 +142,4 @@ class Claim:
         room = self._room
         if held_bytes:
             return held_bytes + size_bytes <= _SHARE * room.free_bytes
-        return min(size_bytes, room.size_bytes) <= room.free_bytes
+        return room.admits_all or min(size_bytes, room.size_bytes) <= room.free_bytes

@@ -1,13 +1,13 @@
 """Create the gRPC ports of all processes, with health checks, reflection and limits.
 
-budget.py limits the memory of long messages, and evictions.py enforces that. The limits below bound the rest, which
-grows with the number of calls and connections. docs/figures.md has the sum.
+budget.py limits the memory of long messages, and evictions.py and memory_guard.py enforce that. The limits below bound
+the rest, which grows with the number of calls and connections. docs/figures.md has the sum.
 """
 
 import asyncio
 import json
 import resource
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple, TypeAlias, cast
 
 import grpc
@@ -18,12 +18,13 @@ from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
 from tinysns.rpc.bearer import MAX_TOKEN_CHARACTERS
-from tinysns.rpc.budget import MAX_RECEIVED_BYTES, MAX_WAIT_SECONDS, SHORT_BYTES
+from tinysns.rpc.budget import MAX_RECEIVED_BYTES, MAX_WAIT_SECONDS
 from tinysns.rpc.call_ends import CallEnds, Handler
 from tinysns.rpc.callers import CALLERS, Guard
 from tinysns.rpc.channels import MAX_MESSAGE_BYTES, SMALL_WINDOWS, Options
 from tinysns.rpc.evictions import Evictions
 from tinysns.rpc.lost_hosts import limit_unsent_bytes, ping_options, watch_connections
+from tinysns.rpc.memory_guard import MemoryGuard
 from tinysns.rpc.tls import server_credentials
 from tinysns.runtime.access import no_port
 from tinysns.runtime.errors import CannotStart
@@ -63,8 +64,6 @@ _OPTIONS = (
     # 1.2 GB of a master's memory.
     *SMALL_WINDOWS,
 )
-# For the ports of clients: what a call can send before Python reads it.
-_SMALLEST_WINDOWS = (("grpc.http2.lookahead_bytes", SHORT_BYTES),)
 # The core serves its oldest call first. In an overload, each would otherwise be about to expire when Python gets it,
 # and rejecting it there costs nearly half as much as serving it.
 _SHEDDING = (("grpc.server_max_unrequested_time_in_server", MAX_WAIT_SECONDS),)
@@ -205,7 +204,7 @@ class Server:
     ) -> None:
         alive = keepalive(_KEEPALIVE_SECONDS) if ends_abandoned else ping_options(VANISHED_SECONDS)
         self._options = (*_OPTIONS, *alive, *options)
-        self._client_options = (*_SMALLEST_WINDOWS, *(_SHEDDING if sheds_late_calls else ()))
+        self._client_options = _SHEDDING if sheds_late_calls else ()
         self._call_ends = CallEnds()
         self._interceptors = (self._call_ends, Guard(hosts, tls is not None, callers))
         self._tls = tls
@@ -214,6 +213,8 @@ class Server:
         self._port_numbers = set[int]()
         self._tasks = Tasks(lambda _: None)  # logs a crash; connections then keep their last timeouts
         self._health = Health()
+        self.count_timelines: Callable[[], int] = lambda: 0
+        """returns the open timelines, which can share a call"""
         self.handlers = Handlers()
         health_pb2_grpc.add_HealthServicer_to_server(self._health, cast(grpc.aio.Server, self.handlers))
 
@@ -235,7 +236,9 @@ class Server:
             await port.start()
         self._tasks.start("lost hosts", watch_connections(self._port_numbers, VANISHED_SECONDS))
         ends = self._call_ends
-        self._tasks.start("evictions", Evictions(ends.budget, self._port_numbers, lambda: ends.open_calls).run())
+        self._tasks.start("evictions", Evictions(ends.budget, self._port_numbers).run())
+        guard = MemoryGuard(self._port_numbers, lambda: (ends.open_calls, self.count_timelines()))
+        self._tasks.start("memory guard", guard.run())
 
     def _bind(self, addresses: Sequence[str], names: Sequence[str], tls_address: str) -> None:
         of_clients, of_cluster = _connection_limits(len(addresses) + bool(self._tls and tls_address))

@@ -34,24 +34,38 @@ def borrowed(descriptor: int) -> Iterator[socket.socket]:
         found.detach()
 
 
+def _open_descriptors() -> list[int]:
+    """Each can be closed or reused at any time."""
+    try:
+        return list(map(int, os.listdir("/proc/self/fd")))
+    except OSError:  # no descriptor is free for the listing
+        return []
+
+
 async def descriptors() -> AsyncIterator[int]:
-    """Yield the open descriptors, with pauses for the event loop. Each can be closed or reused at any time."""
-    with suppress(OSError):  # no descriptor is free for the listing
-        for count, name in enumerate(os.listdir("/proc/self/fd"), 1):
-            yield int(name)
-            if count % _DESCRIPTORS_PER_TURN == 0:
-                await asyncio.sleep(0)
+    """Yield the open descriptors, with pauses for the event loop."""
+    for count, descriptor in enumerate(_open_descriptors(), 1):
+        yield descriptor
+        if count % _DESCRIPTORS_PER_TURN == 0:
+            await asyncio.sleep(0)
 
 
 async def traffic(ports: Collection[int]) -> dict[Address, Traffic]:
     """Return the connections to these ports, by the client's address."""
-    found = {}
-    async for descriptor in descriptors():
-        with suppress(OSError), borrowed(descriptor) as connection:  # not a TCP connection, or closed meanwhile
-            info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TRAFFIC.size)
-            if connection.getsockname()[1] in ports:
-                found[_client_of(connection)] = Traffic(descriptor, *_TRAFFIC.unpack(info))
-    return found
+    return dict([found async for descriptor in descriptors() if (found := _traffic_of(descriptor, ports))])
+
+
+def traffic_now(ports: Collection[int]) -> dict[Address, Traffic]:
+    """As `traffic`, for a thread."""
+    return dict(found for descriptor in _open_descriptors() if (found := _traffic_of(descriptor, ports)))
+
+
+def _traffic_of(descriptor: int, ports: Collection[int]) -> tuple[Address, Traffic] | None:
+    with suppress(OSError), borrowed(descriptor) as connection:  # not a TCP connection, or closed meanwhile
+        info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _TRAFFIC.size)
+        if connection.getsockname()[1] in ports:
+            return _client_of(connection), Traffic(descriptor, *_TRAFFIC.unpack(info))
+    return None
 
 
 def disconnect(client: Address, descriptor: int) -> None:

@@ -15,7 +15,6 @@ Invariant: answers leave in the order in which their writes arrived, and the una
 import asyncio
 from collections import deque
 from collections.abc import Sequence
-from functools import partial
 from itertools import zip_longest
 from typing import NamedTuple, cast, get_args
 
@@ -80,6 +79,7 @@ class WriteStream:
         self._waiting: deque[_Submitted] = deque()  # unanswered writes, in order of arrival
         self._size_bytes = 0  # of `_waiting`
         self._claim = budget.claim_for_requests()  # for these bytes
+        self._next_claim = budget.claim_for_requests()  # for the message that is being submitted
         self._answered = asyncio.Event()
         self._has_work = asyncio.Event()  # an answer is ready, or the stream must end
         self._failure: NotServing | None = None
@@ -109,6 +109,7 @@ class WriteStream:
                     submitted.answer.exception()  # otherwise asyncio logs it as never retrieved
             reading.cancel()
             self._claim.set(0)
+            self._next_claim.set(0)
             await asyncio.gather(reading, return_exceptions=True)
 
     @property
@@ -119,16 +120,18 @@ class WriteStream:
     async def _read(self) -> None:
         """Submit writes until the client ends its side. Raise CallFailed for a bad message; `serve` first sends the
         answers to the writes before it."""
-        raw = await budget.expecting_long(partial(receive_first, self._context))
+        raw = await receive_first(self._context)
         while raw is not None:
+            if len(raw) > budget.SHORT_BYTES:
+                await self._next_claim.wait_for(len(raw))
             await self._submit_all(raw)
             self._claim.set(self._size_bytes)
-            is_long = len(raw) > budget.SHORT_BYTES or self._size_bytes > budget.MAX_RECEIVED_BYTES / 4
+            self._next_claim.set(0)
             del raw  # otherwise, each idle stream keeps its last message
             while self._is_full:
                 self._answered.clear()
                 await self._answered.wait()
-            raw = await (budget.expecting_long(partial(receive, self._context)) if is_long else receive(self._context))
+            raw = await receive(self._context)
 
     async def _submit_all(self, raw: bytes) -> None:
         commands = self._parse_shared(raw) if self._shared else self._parse_single(raw)
