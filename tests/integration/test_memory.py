@@ -25,6 +25,10 @@ USERS = [f"{number:064}" for number in range(50_000)]  # a list of 3 MB
 SECONDS = 5
 
 
+def reset_peak(pid):
+    Path(f"/proc/{pid}/clear_refs").write_text("5")
+
+
 def peak_bytes(pid):
     return int(re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) << 10
 
@@ -42,7 +46,7 @@ async def pids(service):
         for pid in pids.values():
             resource.prlimit(pid, resource.RLIMIT_DATA, (CAP_BYTES, CAP_BYTES))
     for pid in pids.values():
-        Path(f"/proc/{pid}/clear_refs").write_text("5")  # resets the peak
+        reset_peak(pid)
     return pids
 
 
