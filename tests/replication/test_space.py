@@ -80,6 +80,7 @@ def test_free_pages_count_for_up_to_half_of_the_reserve(free_mb: int, reusable_m
 
 async def test_an_idle_member_on_a_tight_disk_empties_its_logs(tmp_path: Path, free, monkeypatch) -> None:
     monkeypatch.setattr(applier, "_TIGHT_LOG_BYTES", 1)
+    monkeypatch.setattr(StateMachine, "has_write_ahead_log", False)  # otherwise, being idle suffices to empty it
     async with running(tmp_path, keep_entries=2) as cluster:
         await with_posts(cluster, 10)
         await cluster.equal()
