@@ -69,5 +69,6 @@ def _wait(
 ) -> Sequence[MasterState]:
     began = time.monotonic()
     while not is_done(masters := look(cluster.inventory).masters):
+        # No event reports it. Polls cost the masters CPU time, so a long wait makes them rarer.
         time.sleep(max(_POLL_SECONDS, pause_share * (time.monotonic() - began)))
     return masters

@@ -5,7 +5,7 @@
 | uploads  | a unary request that is arriving, at the largest size   | it is not read, so flow control stops it      |
 | requests | a request that has arrived, until it is served          | it waits, and its stream is not read further  |
 | replies  | a reply or a page of a timeline, until it is sent       | it is dropped, and made again in its turn     |
-| writes   | the message of a stream, while gRPC has a copy of it    | it waits                                      |
+| sends    | the message of a stream, while gRPC has a copy of it    | it waits                                      |
 
 Each part has its own room, so that what waits in one part never keeps the next one from draining it. A message of up to
 SHORT_BYTES counts only as an upload, because its call takes more memory than that. gRPC reveals the size of a request
@@ -31,7 +31,7 @@ MAX_RECEIVED_BYTES = 1024 * 1024
 UPLOADS_BYTES = 384 * 1024 * 1024  # a connection gets a fifth, which is enough to fill a line with a long round trip
 REQUESTS_BYTES = 48 * 1024 * 1024  # less than the writes that consensus accepts, so that they wait instead of failing
 REPLIES_BYTES = 96 * 1024 * 1024  # more than the budget of timelines, which first makes their pages short
-WRITES_BYTES = 32 * 1024 * 1024
+SENDS_BYTES = 32 * 1024 * 1024
 # A queue that serves its oldest call first would get to each one just before its deadline. So a unary call waits only
 # for this share of its time, or else for MAX_WAIT_SECONDS, which is that share of the published deadline.
 _WAIT_SHARE = 2 / 3
@@ -43,7 +43,7 @@ _RETRY_SECONDS = 1.0
 class Budget:
     def __init__(self) -> None:
         self.uploads = Room(UPLOADS_BYTES, admits_all=True)
-        self.requests, self.replies, self.writes = Room(REQUESTS_BYTES), Room(REPLIES_BYTES), Room(WRITES_BYTES)
+        self.requests, self.replies, self.sends = Room(REQUESTS_BYTES), Room(REPLIES_BYTES), Room(SENDS_BYTES)
 
 
 class Call:
@@ -124,7 +124,7 @@ def write(context: AnyContext, message: bytes) -> Awaitable[None]:
 
 async def _write_long(context: AnyContext, message: bytes) -> None:
     call = _current.get()
-    claim = Claim(call.budget.writes if call else Room(WRITES_BYTES), call.peer if call else "", awaits_peer=True)
+    claim = Claim(call.budget.sends if call else Room(SENDS_BYTES), call.peer if call else "", awaits_peer=True)
     await claim.wait_for(len(message))
     try:
         await context.write(message)

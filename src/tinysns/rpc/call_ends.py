@@ -110,8 +110,8 @@ class CallEnds(grpc.aio.ServerInterceptor):
         upload, raw = Claim(self.budget.uploads, call.peer, awaits_peer=True), None
         request = Claim(self.budget.requests, call.peer)
         try:
-            if not upload.try_set(MAX_RECEIVED_BYTES):
-                await wait_in_time(upload, MAX_RECEIVED_BYTES, context, definite=False)  # gRPC may have sent it before
+            if not upload.try_set(MAX_RECEIVED_BYTES):  # a rejection is indefinite: an earlier attempt may have run
+                await wait_in_time(upload, MAX_RECEIVED_BYTES, context, definite=False)
             if (raw := await receive(context)) is None:
                 raise CallFailed(grpc.StatusCode.INVALID_ARGUMENT, "NO_REQUEST", "the call has no request; send one")
             if len(raw) > SHORT_BYTES and not request.try_set(len(raw)):

@@ -39,7 +39,7 @@ class Evictions:
         budget = self._budget
         while True:
             await asyncio.sleep(_SHORT_CHECK_SECONDS if self._waits else CHECK_SECONDS)
-            if short := [room for room in (budget.uploads, budget.replies, budget.writes) if room.is_short]:
+            if short := [room for room in (budget.uploads, budget.replies, budget.sends) if room.is_short]:
                 self._evict_holders(short, await sockets.traffic(self._ports))
             else:
                 self._waits, self._moves = {}, {}
@@ -76,7 +76,7 @@ class Evictions:
     def _is_in_the_way(self, room: Room, peer: str, waited_seconds: float, still_seconds: float) -> bool:
         if room.free_bytes < 0 and room.accounts[peer].held_bytes > _LARGE_SHARE * room.size_bytes:
             return True
-        writes = self._budget.writes.accounts.get(peer)
-        if writes and not writes.held_bytes:  # this server keeps it waiting
+        sends = self._budget.sends.accounts.get(peer)
+        if sends and not sends.held_bytes:  # this server keeps it waiting
             return False
         return min(waited_seconds, still_seconds) >= STALLED_SECONDS or waited_seconds >= SLOW_SECONDS
