@@ -38,6 +38,7 @@ def _quickly(monkeypatch):
     monkeypatch.setattr(applier, "CHECKPOINT_SECONDS", 0.05)
     with comparing_often():
         yield
+        monkeypatch.undo()  # later, it would restore the values of this block for all further tests
 
 
 async def fill(cluster):
@@ -483,12 +484,11 @@ async def test_passes_end_although_requests_arrive_late_and_an_author_outruns_th
         leader, data = await cluster.lead(1), cluster.members[3].replica.data
         digests, are_ahead = data.digests, []
         monkeypatch.setattr(data, "digests", late)
+        monkeypatch.setattr(comparison, "MAX_SLICE_ROWS", 120)
         posting = asyncio.ensure_future(post())
         try:
-            with monkeypatch.context() as patch:  # it must end before `running` restores the same name
-                patch.setattr(comparison, "MAX_SLICE_ROWS", 120)
-                await whole_pass(cluster, passes=3)
-                await until(lambda: any(are_ahead), "the leader names an index that is still to come")
+            await whole_pass(cluster, passes=3)
+            await until(lambda: any(are_ahead), "the leader names an index that is still to come")
         finally:
             posting.cancel()
 
