@@ -91,7 +91,7 @@ def entries(kind: str, folder: Path) -> Entries:
     others, unread = [], [""]
     while unread:
         parent = unread.pop()
-        for entry in os.scandir(folder / parent):
+        for entry in _listing(folder / parent):
             is_folder = _is_folder(entry)
             name = parent + entry.name + "/" * is_folder
             pattern = next((one for one in OWN_NAMES[kind] if re.fullmatch(one, name)), None)
@@ -105,8 +105,17 @@ def entries(kind: str, folder: Path) -> Entries:
     return Entries(own, sorted(name for name in others if Path(name).name != "lost+found"))
 
 
+def _listing(folder: Path) -> list[os.DirEntry[str]]:
+    try:
+        return list(os.scandir(folder))
+    except FileNotFoundError:  # a running master renames and removes its folders
+        return []
+
+
 def _is_folder(entry: os.DirEntry[str]) -> bool:
     """Root follows no link that the service's user has laid to a folder of someone else."""
+    if not entry.is_symlink():
+        return entry.is_dir()  # as it was listed, because it may have been renamed since
     return os.path.isdir(entry) and entry.stat(follow_symlinks=False).st_uid in (0, entry.stat().st_uid)
 
 
@@ -162,7 +171,7 @@ def describe(user: str, folders: dict[str, Path]) -> dict[str, object]:
     foreign, shared = {}, {}
     for kind, folder in folders.items():
         own, others = Entries([], [])
-        with contextlib.suppress(OSError):  # the folder is missing, or only root can read it
+        with contextlib.suppress(OSError):  # it is a file, or only root can read it
             own, others = entries(kind, folder)
         foreign[f"tinysns_{kind}"] = folder.name if os.path.isfile(folder) else unmarked_file(kind, folder, own)
         if others:

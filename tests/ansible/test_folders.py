@@ -90,6 +90,23 @@ def test_our_names_without_a_marker_belong_to_another_program(tmp_path: Path, ki
     assert own_names.describe("nobody", {"data": tmp_path / "none", kind: folder})["foreign"][f"tinysns_{kind}"] == file
 
 
+def test_a_folder_that_is_renamed_during_the_listing_hides_nothing_and_is_not_foreign(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    folder = fill(tmp_path / "data", OURS["data"] | {"state/7b/copy.db": "mine"})
+    scandir = os.scandir
+
+    def list_and_rename(path: Path) -> list[os.DirEntry[str]]:
+        listed = list(scandir(path))
+        if path == folder:
+            (folder / "log").rename(tmp_path / "log")
+        return listed
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "scandir", list_and_rename)
+        assert own_names.entries("data", folder).others == ["state/7b/copy.db"]
+
+
 def test_any_number_of_any_names_gives_a_few_plain_lines(tmp_path: Path) -> None:
     odd = ["\nremoved x", os.fsdecode(b"0\xff")]
     lines = remove("runtime", fill(tmp_path, dict.fromkeys([*odd, *(f"a{n}" for n in range(100))], "")))

@@ -33,8 +33,7 @@ def unknown_names(service: LocalCluster) -> Iterator[set[str]]:
     def look() -> None:
         for host in service.names:
             for kind, folder in (("data", "data"), ("runtime", "run")):
-                with contextlib.suppress(FileNotFoundError):  # a folder has just been renamed
-                    found.update(own_names.entries(kind, service.folder / host / folder).others)
+                found.update(own_names.entries(kind, service.folder / host / folder).others)
 
     def watch() -> None:
         while not done.wait(0.02):
