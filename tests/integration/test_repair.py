@@ -26,6 +26,7 @@ from tinysns.domain.problems import Code
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.master.repair import MAX_RECENT_REPAIRS
 from tinysns.operators import status
+from tinysns.operators.evidence import overview_of
 from tinysns.rpc.tls import MASTER, opener
 from tinysns.runtime.settings import MasterSettings, load
 from tinysns.storage.checksums import PAGE_BYTES
@@ -182,6 +183,11 @@ async def _is_healthy(service: LocalCluster) -> bool:
     return not (await status.cluster_status(service.routers)).problems()
 
 
+async def _shows_a_leader(service: LocalCluster) -> bool:
+    found = await status.cluster_status(service.routers)
+    return overview_of(found).leader == "h3" and not any("cannot start" in one for one in found.problems())
+
+
 async def test_a_corrupt_master_keeps_its_file_and_its_vote_until_a_valid_snapshot_arrives(make_service):
     service = await start_with_posts(make_service, 3, run_master=TRUSTING_MASTER, metrics=True)
     mark = database_of(service, "h3").with_name("sns.db-differs")  # a master in a dispute serves, but is no source
@@ -196,6 +202,7 @@ async def test_a_corrupt_master_keeps_its_file_and_its_vote_until_a_valid_snapsh
         assert "tinysns_master_recent_repairs 1.0" in await metrics_of(service, "h2")
         async with service.client() as client:
             await client.user("ann").post("h2 has acknowledged this")
+        await waiting.until(lambda: _shows_a_leader(service), "the status counts the vote of h2", pause_seconds=0.2)
         assert database_of(service, "h2") == file
         service.kill_host("h2")
         service.revive_host("h2")

@@ -134,18 +134,18 @@ class Repair:
         for make_room in (remove_leftovers, repairs.remove_file):
             await asyncio.to_thread(make_room, self._folder)
         while shutil.disk_usage(data).free < needed_bytes:
-            sentence = f"{self._found}, and its repair needs {(needed_bytes >> 20) + 1} MiB of free space"
-            self._on_problem(of_folder(Code.DISK_FULL, sentence, data))
+            sentence = f"its repair needs {(needed_bytes >> 20) + 1} MiB of free space"
+            self._report(of_folder(Code.DISK_FULL, sentence, data))
             await asyncio.sleep(_REVIEW_SECONDS)
         self._report_rejections("")
 
     def _report_rejections(self, reasons: str) -> None:
-        name = self._settings.name
-        if reasons:
-            self._on_problem(problem(Code.SNAPSHOTS_REJECTED, f"{self._found}, and {reasons}", host=name))
-        else:
-            sentence = f"{self._found}, so it is waiting for a snapshot of another master, and still votes"
-            self._on_problem(problem(Code.REPAIRING, sentence, host=name))
+        code = Code.SNAPSHOTS_REJECTED if reasons else Code.REPAIRING
+        self._report(problem(code, reasons or "it is waiting for a snapshot of another master"))
+
+    def _report(self, wait: Problem) -> None:
+        sentence = f"{self._found}, and {wait.sentence}"
+        self._on_problem(wait.told_as(sentence, host=self._settings.name, corruption=self._found))
 
     def _install(self, fetched: snapshot_fetcher.Fetched) -> None:
         settings, source = self._settings, fetched.source.name

@@ -28,14 +28,16 @@ def members_of(cluster: ClusterState) -> list[Member]:
     nodes = {name: one.node for name, one in listed.items()} | {name: m.node for name, m in masters.items() if m.node}
     names = {node: name for name, node in nodes.items() if node}
     cuts = _cuts(cluster, masters)
-    failing = {slave.name for slave in (*cluster.slaves, *cluster.unreported_slaves) if slave.cannot_start_master}
+    slaves = (*cluster.slaves, *cluster.unreported_slaves)
+    failing = {slave.name: slave.master_cause for slave in slaves if slave.cannot_start_master}
     members = []
     for name in sorted({*masters, *cluster.unreported}):
         votes = nodes[name] in voters if voters and name in nodes else name not in cluster.readers
         member = Member(name, votes, cut_from=frozenset(other for other in masters if {name, other} in cuts))
         master = masters.get(name)
-        if name in failing and (master is None or master.unreachable):
-            members.append(replace(member, absence=Role.CANNOT_START))
+        if (cause := failing.get(name)) and (master is None or master.unreachable):
+            absence = Role.STARTING if cause.is_of_repair else Role.CANNOT_START
+            members.append(replace(member, absence=absence, may_work=cause.is_of_repair))
         elif master is None or master.unreachable:
             members.append(replace(member, absence=Role.SILENT, may_work=_may_work(cluster, name, master)))
         else:

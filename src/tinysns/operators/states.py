@@ -160,6 +160,13 @@ class SlaveState:
         has_problem = self.master_cause is not None and self.master_cause.code != Code.STARTING
         return has_problem and not self.master_incarnation
 
+    def start_problem(self, title: str) -> Problem:
+        """Return that problem, in a sentence about the master with this title."""
+        cause = self.master_cause
+        assert cause is not None
+        state = "only votes until it has repaired itself" if cause.is_of_repair else "cannot start"
+        return cause.told_as(f"{title} {state}: {cause.sentence}")
+
 
 @dataclass(frozen=True, slots=True)
 class ClusterState:

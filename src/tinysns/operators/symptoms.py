@@ -139,8 +139,7 @@ def _of_unreported(name: str, slave: SlaveState | None) -> Symptom:
 
 
 def _of_failed_start(slave: SlaveState) -> Problem:
-    assert slave.master_cause is not None
-    return slave.master_cause.told_as(f"the master {slave.name} cannot start: {slave.master_cause.sentence}")
+    return slave.start_problem(f"the master {slave.name}")
 
 
 def _report_of(slave: SlaveState) -> Problem:
