@@ -33,14 +33,14 @@ async def check_masters(service: LocalCluster, model: Model, tag: str) -> None:
 
 
 async def digests_agree(cluster: LocalCluster) -> None:
-    """All masters have the same state, as soon as they are at one position."""
+    """All masters have the same state, as soon as they have started and are at one position."""
     found: set[tuple[int, str]] = set()
 
     async def at_one_position() -> bool:
         found.clear()
         for name in cluster.names:
             async with opener_for_clients(cluster.ca, MASTER)(cluster.client_masters[name]) as channel:
-                digest = await calls.master_digest(channel)(master_pb2.DigestRequest(), timeout=60)
+                digest = await calls.master_digest(channel)(master_pb2.DigestRequest(), timeout=60, wait_for_ready=True)
                 found.add((digest.applied_index, digest.sha256))
         return len({index for index, _ in found}) == 1
 
