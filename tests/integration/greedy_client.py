@@ -8,6 +8,7 @@ import os
 import signal
 import sys
 from contextlib import suppress
+from itertools import chain, repeat
 
 import grpc
 
@@ -53,6 +54,24 @@ async def long_writes(address):
     return [channel.stream_stream(_SNS + "Writes")(later(message)) for _ in range(2500)]
 
 
+async def unread_answers(address):
+    """Short invalid writes: the answers to the first ones fill each stream's window, and the others keep coming."""
+
+    def message(count, text):
+        command = pb.Command(session=1, number=1, post=pb.Post(author="not a name!", texts=[text]))
+        return pb.Commands(commands=count * [command]).SerializeToString()
+
+    async def write(call):
+        for one in chain(repeat(message(256, "x"), 3), repeat(message(1, 16_000 * "x"))):
+            await call.write(one)
+            await asyncio.sleep(0.01)
+
+    channel = plain_channel(address, [("grpc.http2.bdp_probe", 0)])
+    calls = [channel.stream_stream(_SNS + "Writes")() for _ in range(40)]
+    await asyncio.wait([asyncio.create_task(write(call)) for call in calls], timeout=6)
+    return calls
+
+
 async def timelines(address):
     request = pb.TimelineRequest(user=READER).SerializeToString()
     channels = await connections(address, 20)
@@ -80,6 +99,7 @@ CASES = {  # how to start its calls, and whether it hangs
     "long posts": (long_posts, False),
     "long writes": (long_writes, False),
     "half-sent posts": (long_posts, True),
+    "unread answers": (unread_answers, True),
     "unread pages": (lambda address: unary(address, _SNS + "GetPosts", LONG_PAGE, 1, 4000), True),
     "unread lists": (lambda address: unary(address, _SNS + "List", LIST, 100, 4), True),
     "unread timelines": (timelines, True),

@@ -78,8 +78,6 @@ class WriteStream:
         self._is_operator = holder(context)[1] == OPERATOR
         self._waiting: deque[_Submitted] = deque()  # unanswered writes, in order of arrival
         self._size_bytes = 0  # of `_waiting`
-        self._claim = budget.claim_for_requests()  # for these bytes
-        self._next_claim = budget.claim_for_requests()  # for the message that is being submitted
         self._answered = asyncio.Event()
         self._has_work = asyncio.Event()  # an answer is ready, or the stream must end
         self._failure: NotServing | None = None
@@ -108,8 +106,6 @@ class WriteStream:
                 if not submitted.answer.cancel():
                     submitted.answer.exception()  # otherwise asyncio logs it as never retrieved
             reading.cancel()
-            self._claim.set(0)
-            self._next_claim.set(0)
             await asyncio.gather(reading, return_exceptions=True)
 
     @property
@@ -122,16 +118,25 @@ class WriteStream:
         answers to the writes before it."""
         raw = await receive_first(self._context)
         while raw is not None:
-            if len(raw) > budget.SHORT_BYTES:
-                await self._next_claim.wait_for(len(raw))
-            await self._submit_all(raw)
-            self._claim.set(self._size_bytes)
-            self._next_claim.set(0)
+            is_short = self._size_bytes + len(raw) <= budget.SHORT_BYTES
+            await (self._submit_all(raw) if is_short else self._submit_with_room(raw))
             del raw  # otherwise, each idle stream keeps its last message
             while self._is_full:
                 self._answered.clear()
                 await self._answered.wait()
             raw = await receive(self._context)
+
+    async def _submit_with_room(self, raw: bytes) -> None:
+        """Keep the room until the writes are applied. If it waited for their answers, a client could keep it."""
+        claim = budget.claim_for_requests()
+        await claim.wait_for(len(raw))
+        try:
+            await self._submit_all(raw)
+        finally:
+            if last := next((one.answer for one in reversed(self._waiting) if not one.answer.done()), None):
+                last.add_done_callback(lambda _: claim.set(0))
+            else:
+                claim.set(0)
 
     async def _submit_all(self, raw: bytes) -> None:
         commands = self._parse_shared(raw) if self._shared else self._parse_single(raw)
@@ -224,7 +229,6 @@ class WriteStream:
             self._waiting.popleft()
             self._size_bytes -= size_bytes
         if message.answers:
-            self._claim.set(self._size_bytes)
             if self._waiting:
                 self._waiting[0].answer.add_done_callback(self._wake)
             await self._context.write(message.SerializeToString())
