@@ -207,7 +207,7 @@ async def test_a_burst_of_calls_is_served_up_to_the_limit_and_refused_beyond_it(
     assert codes == {"OK": served, "RESOURCE_EXHAUSTED": refused}
 
 
-async def test_an_oversized_message_ends_its_call() -> None:
+async def test_an_oversized_or_compressed_message_ends_its_call() -> None:
     async def size(message: bytes, _: grpc.aio.ServicerContext) -> bytes:
         return str(len(message)).encode()
 
@@ -219,6 +219,10 @@ async def test_an_oversized_message_ends_its_call() -> None:
         assert await call(bytes(MAX_RECEIVED_BYTES), timeout=60) == str(MAX_RECEIVED_BYTES).encode()
         refused = call(bytes(MAX_RECEIVED_BYTES + 1), timeout=60)
         assert await refused.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
+        for algorithm in (grpc.Compression.Gzip, grpc.Compression.Deflate):
+            refused = call(bytes(MAX_RECEIVED_BYTES), timeout=60, compression=algorithm)
+            assert await refused.code() is grpc.StatusCode.UNIMPLEMENTED
+            assert algorithm.name.lower() in await refused.details()
 
 
 async def test_connections_beyond_the_limit_of_a_port_end_at_once(monkeypatch: pytest.MonkeyPatch) -> None:

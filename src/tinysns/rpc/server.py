@@ -54,6 +54,8 @@ _HealthContext: TypeAlias = "grpc.aio.ServicerContext[health_pb2.HealthCheckRequ
 _OPTIONS = (
     ("grpc.so_reuseport", 0),  # otherwise, a second server could silently bind the same port and take half of the calls
     ("grpc.max_receive_message_length", MAX_RECEIVED_BYTES),
+    # Only uncompressed messages: gRPC would expand a few kilobytes to a megabyte on each stream, outside the budget.
+    ("grpc.compression_enabled_algorithms_bitset", 1 << grpc.Compression.NoCompression.value),
     ("grpc.max_send_message_length", MAX_MESSAGE_BYTES),
     ("grpc.max_metadata_size", MAX_TOKEN_CHARACTERS + 2048),  # by default, calls fail at random from 8 KiB on
     ("grpc.http2.min_ping_interval_without_data_ms", int(1000 * MIN_PING_SECONDS)),
