@@ -55,10 +55,13 @@ def test_a_slave_waits_longer_for_a_hanging_master_than_the_voters(
     assert written.get("silence_seconds") == silence_seconds
 
 
-@pytest.mark.parametrize(("settings", "limit"), [({}, 0), ({"master_max_waiting_calls": "200"}, 200)])
-def test_a_master_gets_the_limit_on_waiting_calls(settings: dict[str, object], limit: int) -> None:
+@pytest.mark.parametrize(
+    ("settings", "limit", "sheds"),
+    [({}, 0, True), ({"master_max_waiting_calls": "200"}, 200, True), ({"router_course_clients": "master"}, 0, False)],
+)
+def test_a_master_gets_the_limits_on_waiting_calls(settings: dict[str, object], limit: int, sheds: bool) -> None:
     templates = jinja2.Environment(loader=jinja2.FileSystemLoader(REPOSITORY / "roles/master/templates"))
     templates.filters["bool"] = bool
     defaults = yaml.safe_load((REPOSITORY / "roles/master/defaults/main.yml").read_text())
     written = tomllib.loads(templates.get_template("master.toml.j2").render(defaults | settings))
-    assert written["max_waiting_calls"] == limit
+    assert (written["max_waiting_calls"], written["sheds_late_calls"]) == (limit, sheds)

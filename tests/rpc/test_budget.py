@@ -131,6 +131,21 @@ async def test_a_call_that_gets_no_room_in_time_is_rejected_before_its_deadline(
         assert [await call for call in calls] == [b"", b""]
 
 
+async def test_the_only_call_of_a_connection_waits_for_room_as_long_as_it_takes(monkeypatch):
+    monkeypatch.setattr(budget, "REQUESTS_BYTES", MIB)
+    monkeypatch.setattr(budget, "MAX_WAIT_SECONDS", 0.01)
+
+    async def serve(request, _):
+        await asyncio.sleep(0.1)
+        return b""
+
+    async with AsyncExitStack() as stack:
+        (port,) = await stack.enter_async_context(serving("Wait", grpc.unary_unary_rpc_method_handler(serve)))
+        own = [("grpc.use_local_subchannel_pool", 1)]
+        channels = [await stack.enter_async_context(plain_channel(f"127.0.0.1:{port}", own)) for _ in range(4)]
+        assert await asyncio.gather(*(one.unary_unary("/test.Test/Wait")(bytes(MIB)) for one in channels)) == 4 * [b""]
+
+
 async def test_slow_uploads_delay_no_other_connection(monkeypatch):
     monkeypatch.setattr(budget, "UPLOADS_BYTES", MIB)
     monkeypatch.setattr(budget, "REQUESTS_BYTES", MIB)

@@ -33,7 +33,8 @@ REQUESTS_BYTES = 48 * 1024 * 1024  # less than the writes that consensus accepts
 REPLIES_BYTES = 96 * 1024 * 1024  # more than the budget of timelines, which first makes their pages short
 SENDS_BYTES = 32 * 1024 * 1024
 # A queue that serves its oldest call first would get to each one just before its deadline. So a unary call waits only
-# for this share of its time, or else for MAX_WAIT_SECONDS, which is that share of the published deadline.
+# for this share of its time, or else for MAX_WAIT_SECONDS, which is that share of the published deadline. Without a
+# deadline, the only call of a connection waits for as long as it takes, because course clients do not retry.
 _WAIT_SHARE = 2 / 3
 MAX_WAIT_SECONDS = 10
 MAX_WAITING_CLAIMS = 8_000  # of one connection, so that it leaves most of a port's calls to the others
@@ -88,11 +89,11 @@ _current = ContextVar[Call | None]("call", default=None)
 
 async def wait_in_time(claim: Claim, size_bytes: int, context: AnyContext, *, definite: bool) -> None:
     """Wait for the room of a unary message. Raise CallFailed if that takes too much of the call's time."""
-    left_seconds = context.time_remaining()
+    left_seconds, patience_seconds = context.time_remaining(), None if claim.is_alone else MAX_WAIT_SECONDS
     try:
         if claim.waiting_ahead >= MAX_WAITING_CLAIMS:
             raise TimeoutError
-        async with asyncio.timeout(MAX_WAIT_SECONDS if left_seconds is None else _WAIT_SHARE * left_seconds):
+        async with asyncio.timeout(patience_seconds if left_seconds is None else _WAIT_SHARE * left_seconds):
             await claim.wait_for(size_bytes)
     except TimeoutError:
         sentence = "too many long messages wait at this server; start fewer calls at once, and read their replies"
@@ -106,7 +107,7 @@ def require_for_reply(size_bytes: int) -> None:
 
 
 def claim_for_requests() -> Claim:
-    """Return a claim for the requests of the current stream that are being served."""
+    """Return a claim for a request of the current stream, until it is served."""
     call = _current.get()
     return Claim(call.budget.requests, call.peer) if call else Claim(Room(REQUESTS_BYTES), "")
 

@@ -1,7 +1,7 @@
 """Disconnect the clients that would otherwise use up a server's budget (budget.py).
 
 - While a part of the budget is running short, a *stalled* connection goes: a claim has waited for the client, and
-  almost no byte has moved. A client that is only slow keeps its connection for much longer.
+  almost no byte has moved. A client on a slow network keeps its connection for much longer.
 - A router cannot make a master wait for one of its timelines, so its claims can exceed the room. A connection that has
   a large share of them goes at once.
 """

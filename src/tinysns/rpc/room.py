@@ -78,6 +78,11 @@ class Claim:
         account = self._room.accounts.get(self.peer)
         return account.waiting if account else 0
 
+    @property
+    def is_alone(self) -> bool:
+        """Whether no claim of this connection holds room or waits."""
+        return self.peer not in self._room.accounts
+
     def set(self, size_bytes: int) -> None:
         """Hold this many bytes, even if there is no room."""
         if not (added_bytes := size_bytes - self.size_bytes):
