@@ -24,13 +24,14 @@ from tinysns.cli import why
 from tinysns.domain import events
 from tinysns.domain.problems import Code
 from tinysns.local.local_cluster import LocalCluster
+from tinysns.master.member_data import UNREADABLE_STATE
 from tinysns.master.repair import MAX_RECENT_REPAIRS
 from tinysns.operators import status
 from tinysns.operators.evidence import overview_of
 from tinysns.rpc.tls import MASTER, opener
 from tinysns.runtime.settings import MasterSettings, load
 from tinysns.storage.checksums import PAGE_BYTES
-from tinysns.storage.layout import database_in_force
+from tinysns.storage.layout import database_files, database_in_force
 from tinysns.wire.v1 import master_pb2, master_pb2_grpc, sns_pb2, sns_pb2_grpc
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("as_deployed")]
@@ -215,7 +216,19 @@ async def test_a_corrupt_master_keeps_its_file_and_its_vote_until_a_valid_snapsh
 
 async def test_the_only_master_says_what_to_do_and_its_data_can_be_salvaged(make_service):
     service = await start_with_posts(make_service, 1, run_master=TRUSTING_MASTER)
-    await corrupt_and_read(service, "h1")
+    file = database_of(service, "h1")
+    await waiting.until(lambda: b"post 299" in file.read_bytes() and not Path(f"{file}-wal").stat().st_size)
+    service.kill_host("h1")
+    earlier = file.read_bytes()
+    service.revive_host("h1")
+    async with service.client() as client:
+        await client.user("cora").login(), await client.user("cora").post("only in the log")
+    service.kill_host("h1")
+    for path in database_files(file.parent):  # as if the master had crashed before SQLite's commit
+        path.unlink(missing_ok=True)
+    file.write_bytes(earlier.replace(b"post 150", b"post 050"))
+    (service.folder / "h1/data" / UNREADABLE_STATE).touch()
+    service.revive_host("h1")
     lines = await explanation(service, "h1", Code.ONLY_COPY_DAMAGED)
     assert f"{database_of(service, 'h1')} is damaged" in lines["cause"]
     assert "salvage" in lines["next"]
@@ -223,7 +236,16 @@ async def test_the_only_master_says_what_to_do_and_its_data_can_be_salvaged(make
     assert (backup.returncode, "wrong checksum" in backup.stderr) == (1, True)
     salvage = await sns(service, "h1", "backup", "--salvage", database_of(service, "h1"), service.folder / "saved.db")
     found = json.loads(salvage.stdout)
-    assert (found["posts"], found["incomplete_tables"]) == (len(TEXTS), ["posts"])
+    assert (found["posts"], found["incomplete_tables"], found["wrong_pages"]) == (len(TEXTS) + 1, ["posts"], 1)
+    assert "saved 301 of about 301 posts" in salvage.stderr
+    assert (await sns(service, "h1", "backup", "--verify", "--full", service.folder / "saved.db")).returncode == 0
+    assert (service.folder / "saved.db").stat().st_mode & 0o777 == 0o600
+    assert not [*service.folder.glob(".tinysns-draft-*")]
+
+    service.kill_host("h1")
+    flip(next((service.folder / "h1/data/log").glob("*.raftlog")), 0)
+    salvage = await sns(service, "h1", "backup", "--salvage", file, service.folder / "without-log.db")
+    assert (json.loads(salvage.stdout)["posts"], "writes may be missing" in salvage.stderr) == (len(TEXTS), True)
 
 
 @pytest.mark.parametrize("flips", [True, False], ids=["with flips", "without flips"])

@@ -19,7 +19,7 @@ from tests.storage.logs import CLUSTER, EXPIRY_TICKS, Log, entry, item_entry, lo
 from tests.storage.plans import Statement, growing_steps, not_run, recording, statements_of_triggers
 from tinysns.domain import levels
 from tinysns.domain.writes import Command, Deletion, Login, Register
-from tinysns.storage import backup_file, backups, checksums, pages, parts, repairs
+from tinysns.storage import backup_file, backups, checksums, pages, parts, repairs, replay
 from tinysns.storage.conversion import Conversion
 from tinysns.storage.damage import Unreadable
 from tinysns.storage.database import remove_write_ahead_log
@@ -136,6 +136,9 @@ def _maintain(machine: StateMachine, folder: Path) -> None:
     backup_file.read_summary(folder / "backup.db")
     lose_first_page(Path(shutil.copy(folder / "backup.db", folder / "corrupt.db")), "posts")
     backups.salvage(folder / "corrupt.db", folder / "salvaged.db")
+    (folder / "log").mkdir()
+    with mock.patch.object(replay, "_read", return_value=[(machine.applied_index + 1, 1, False, None)]):
+        backups.salvage(machine.database(), folder / "replayed.db")
     backups.prepare(folder, folder / "backup.db", "new", 0)
 
 

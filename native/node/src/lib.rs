@@ -45,7 +45,7 @@ pub use disk::space::Space;
 pub use inbox::Overloaded;
 pub use link::frame::COMMAND_BYTES;
 pub use link::tls::Credentials;
-pub use node::{found, Counters, LogEntry, Node};
+pub use node::{found, read_log, Counters, LogEntry, Node};
 pub use outbox::{Batch, Contact, DiskState, Health, Loss, Output};
 pub use settings::{Settings, StartError};
 pub use tinysns_member::{Change, Limits, NodeId, Objection, Role, Stage, Status, Ticket, Timing, View};

@@ -43,6 +43,15 @@ pub fn found(path: &Path, voters: &[NodeId], learners: &[NodeId], index: u64) ->
     Log::open(path, FOUNDING_FILE_MB, FOUNDING_FILE_MB)?.found_behind(voters, learners, index)
 }
 
+/// Returns the entries after this index from a log that no member has open. Opening it can change its files.
+pub fn read_log(path: &Path, after: u64) -> Result<Vec<LogEntry>, StartError> {
+    let log = Log::open(path, FOUNDING_FILE_MB, FOUNDING_FILE_MB)?;
+    let records = log.records()?;
+    let first = after.max(records.base.index) + 1;
+    let entries = if first > records.last { Vec::new() } else { log.entries(first, records.last + 1, usize::MAX)? };
+    Ok(entries.into_iter().map(|entry| LogEntry::new(entry, records.hard.commit)).collect())
+}
+
 const FOUNDING_FILE_MB: u64 = 16;
 
 pub struct Node {
@@ -68,13 +77,20 @@ pub struct Counters {
     pub space: Space,
 }
 
-/// A durable entry of the log, for display.
+/// A durable entry of the log, for display or a salvage.
 pub struct LogEntry {
     pub index: u64,
     pub term: u64,
     pub is_committed: bool,
     /// None: the entry changes the membership.
     pub data: Option<Bytes>,
+}
+
+impl LogEntry {
+    fn new(entry: Entry, committed: u64) -> LogEntry {
+        let data = (entry.get_entry_type() == EntryType::EntryNormal).then_some(entry.data);
+        LogEntry { index: entry.index, term: entry.term, is_committed: entry.index <= committed, data }
+    }
 }
 
 impl Node {
@@ -213,13 +229,7 @@ impl Node {
         let status = self.status();
         let committed = status.commit.min(status.handed_out);
         let entries = self.log.peek(after.saturating_add(1).max(status.first), max_bytes)?;
-        let shown = |entry: Entry| LogEntry {
-            index: entry.index,
-            term: entry.term,
-            is_committed: entry.index <= committed,
-            data: (entry.get_entry_type() == EntryType::EntryNormal).then_some(entry.data),
-        };
-        Some(entries.into_iter().map(shown).collect())
+        Some(entries.into_iter().map(|entry| LogEntry::new(entry, committed)).collect())
     }
 
     pub fn counters(&self) -> Counters {

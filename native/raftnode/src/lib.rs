@@ -38,6 +38,7 @@ fn raftnode(py: Python<'_>, module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add("CannotListen", py.get_type::<CannotListen>())?;
     module.add("Overloaded", py.get_type::<Overloaded>())?;
     module.add_function(wrap_pyfunction!(node::found, module)?)?;
+    module.add_function(wrap_pyfunction!(node::read_log, module)?)?;
     module.add_class::<node::Node>()?;
     module.add_class::<node::Status>()?;
     module.add_class::<events::Committed>()?;

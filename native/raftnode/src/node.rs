@@ -43,6 +43,15 @@ pub fn found(py: Python<'_>, path: PathBuf, voters: Vec<u64>, index: u64, learne
     Ok(py.detach(|| tinysns_node::found(&path, &voters, &learners, index)).map_err(NotStarted)?)
 }
 
+#[pyfunction]
+pub fn read_log(py: Python<'_>, path: PathBuf, after: u64) -> PyResult<Vec<EntryFields>> {
+    Ok(py.detach(|| tinysns_node::read_log(&path, after)).map_err(NotStarted)?.into_iter().map(fields).collect())
+}
+
+fn fields(entry: LogEntry) -> EntryFields {
+    (entry.index, entry.term, entry.is_committed, entry.data.map(Vec::from))
+}
+
 #[pyclass(frozen, module = "raftnode")]
 pub struct Node {
     node: tinysns_node::Node,
@@ -173,7 +182,6 @@ impl Node {
     }
 
     fn read_log(&self, py: Python<'_>, after: u64, max_bytes: usize) -> Option<Vec<EntryFields>> {
-        let fields = |entry: LogEntry| (entry.index, entry.term, entry.is_committed, entry.data.map(Vec::from));
         py.detach(|| Some(self.node.read_log(after, max_bytes)?.into_iter().map(fields).collect()))
     }
 

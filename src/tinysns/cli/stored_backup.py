@@ -34,7 +34,12 @@ def salvage(source: Path, file: Path) -> dict[str, object]:
         with suppress(OSError):  # the file is complete, and some file systems refuse this even to root
             os.chown(file, file.parent.stat().st_uid, -1, follow_symlinks=False)
     summary = asdict(found) | asdict(losses)
+    if losses.log_problem:
+        sentence = f"the last acknowledged writes may be missing, because the log beside {source} cannot be used"
+        click.echo(f"sns: {sentence}: {losses.log_problem}", err=True)
     if losses.incomplete_tables:
+        if losses.wrong_pages:
+            click.echo(f"sns: pages with a wrong checksum: {losses.wrong_pages:,}", err=True)
         for table, estimate in losses.estimated.items():
             if estimate is None:
                 click.echo(f"sns: saved {summary[table]:,} {table}; no estimate of the loss is possible", err=True)

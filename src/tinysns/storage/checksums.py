@@ -24,7 +24,7 @@ import apsw.sqlite_extra
 PAGE_BYTES = 4096  # SQLite's default, which every release has used
 SCAN_PAGES = 128
 _RESERVED_BYTES = 8
-_ANY_WRONG_PAGE = f"""
+_COUNT_WRONG_PAGES = f"""
 WITH RECURSIVE pages(start) AS (
   SELECT 0 UNION ALL SELECT start + {PAGE_BYTES} FROM pages WHERE start + {PAGE_BYTES} < length(?1)
 )
@@ -95,7 +95,7 @@ class PageFile:
     def count(self) -> int:
         return os.fstat(self._file.fileno()).st_size // PAGE_BYTES
 
-    def has_wrong_page(self, first: int) -> bool:
-        """Verify SCAN_PAGES pages from this one on. The first page of the file is 0. Raise OSError."""
-        content = os.pread(self._file.fileno(), SCAN_PAGES * PAGE_BYTES, first * PAGE_BYTES)
-        return bool(content and self._verifier.execute(_ANY_WRONG_PAGE, (content,)).get)
+    def count_wrong(self, first: int, pages: int = SCAN_PAGES) -> int:
+        """Verify so many pages from this one on. The first page of the file is 0. Raise OSError."""
+        content = os.pread(self._file.fileno(), pages * PAGE_BYTES, first * PAGE_BYTES)
+        return int(self._verifier.execute(_COUNT_WRONG_PAGES, (content,)).get) if content else 0

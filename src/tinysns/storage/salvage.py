@@ -15,6 +15,7 @@ from pathlib import Path
 
 import apsw
 
+from tinysns.domain import levels
 from tinysns.domain.positions import MAX_EXACT_INDEX, entry_of
 from tinysns.storage import checksums
 from tinysns.storage.damage import QUERY_ERRORS
@@ -69,10 +70,13 @@ class Losses:
     incomplete_tables: list[str]  # they may have lost or changed rows
     estimated: dict[str, int | None]  # the users, active follows and posts of the source; None: nothing tells
     rebuilt_users: int  # known only from their posts and follows
+    wrong_pages: int  # those of the source with a wrong checksum
+    replayed_entries: int = 0  # from the log beside a master's own file (replay.py)
+    log_problem: str = ""  # why that log was of no use
 
 
-def copy_valid_rows(source: Path, target: Path) -> Losses:
-    """Write the new database `target`. Raise StateError."""
+def copy_valid_rows(source: Path, target: Path) -> tuple[Losses, int]:
+    """Write the new database `target`. Return the losses, and the level of `source`. Raise StateError."""
     write_empty(target, "unknown")
     with (
         closing(connect(source, read_only=True) if has_log(source) else connect_unchanging(source)) as old,
@@ -101,7 +105,22 @@ def copy_valid_rows(source: Path, target: Path) -> Losses:
             write_lost_entries(new, 0, last_index)
         new.execute("COMMIT")
         estimated = {table: reader.estimate(table, new) for table in _COUNTS}
-    return Losses(sorted(reader.incomplete_tables), estimated, rebuilt_users)
+        level = reader.number("level", range(levels.OLDEST, levels.NEWEST + 1), levels.NEWEST)
+        has_checksums = reader.number("has_checksums", range(2), 0)
+    wrong_pages = _count_wrong_pages(source) if has_checksums else 0
+    return Losses(sorted(reader.incomplete_tables), estimated, rebuilt_users, wrong_pages), level
+
+
+def _count_wrong_pages(source: Path) -> int:
+    def count(first: int) -> int:
+        batch = min(checksums.SCAN_PAGES, pages.count() - first)  # the checksum at the end of a backup is no page
+        try:
+            return pages.count_wrong(first, batch)
+        except OSError:
+            return batch
+
+    with closing(checksums.PageFile(source)) as pages:
+        return sum(map(count, range(0, pages.count(), checksums.SCAN_PAGES)))
 
 
 def _rebuild_users(new: apsw.Connection) -> int:
@@ -126,6 +145,13 @@ class _Reader:
         except QUERY_ERRORS:
             self.incomplete_tables.add(table)
             return {}
+
+    def number(self, column: str, valid: range, default: int) -> int:
+        """Return a value of the table meta."""
+        with suppress(*QUERY_ERRORS):
+            if (found := self._database.execute(f"SELECT {column} FROM meta").get) in valid:
+                return int(found)
+        return default
 
     def check(self, table: str) -> None:
         """Note a table that is missing or has a corrupt page, because a scan can skip rows there without an error."""

@@ -114,5 +114,5 @@ class Staging:
             database.execute("UPDATE meta SET installed_index = ?", (applied_index,))
             has_checksums = checksums.is_verifying(database)
         with closing(checksums.PageFile(self._path)) as pages:  # the check above skips free pages
-            if has_checksums and any(map(pages.has_wrong_page, range(0, pages.count(), checksums.SCAN_PAGES))):
+            if has_checksums and any(map(pages.count_wrong, range(0, pages.count(), checksums.SCAN_PAGES))):
                 raise Unreadable(self._path, WRONG_CHECKSUM, _OTHER_SNAPSHOT)
