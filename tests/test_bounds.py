@@ -15,7 +15,7 @@ ROOT = Path(__file__).parents[1]
 def test_the_limits_of_clients_have_the_values_of_the_code() -> None:
     section = (ROOT / "docs/grpc.md").read_text().partition("## Limits")[2]
     assert dict(re.findall(r"(?m)^\| (.+) \| (\d.*) \|$", section)) == {
-        "a message to a server": f"{budget.MAX_RECEIVED_BYTES >> 20} MiB",
+        "a message to a server, which must not be compressed": f"{budget.MAX_RECEIVED_BYTES >> 20} MiB",
         "a reply to `List`": f"{channels.MAX_MESSAGE_BYTES >> 20} MiB",
         "texts in one `Post`": f"{names.MAX_BATCH_POSTS:,}",
         "their size together": f"{names.MAX_BATCH_BYTES >> 10:,} KiB",
