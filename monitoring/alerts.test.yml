@@ -65,11 +65,12 @@ tests:
           - exp_labels: {severity: critical, table: users}
             exp_annotations: {summary: 'Masters differ in the table users, and no majority agrees; run sns status'}
 
-  - name: A master repairs its corrupt database, and later the operator acknowledges that
+  - name: A master repairs its corrupt database, the operator acknowledges that, and another one cannot repair
     interval: 1m
     input_series:
       - {series: 'tinysns_master_recent_repairs{instance="h1"}', values: '0x4'}
       - {series: 'tinysns_master_recent_repairs{instance="h2"}', values: '0 1x2 0'}
+      - {series: 'tinysns_slave_master_corrupt{instance="h3"}', values: '0x4 1'}
     alert_rule_test:
       - {eval_time: 55s, alertname: TinySNSDataCorrupt, exp_alerts: []}
       - eval_time: 1m
@@ -78,9 +79,15 @@ tests:
           - exp_labels: {severity: warning, instance: h2}
             exp_annotations:
               summary: >-
-                The database of h2 was corrupt, and is rebuilt from another master; check that host's
-                disk with sudo dmesg, and see 'Corrupt files' in docs/operations.md
+                The master at h2 has found corrupt data; check that host's disk with sudo dmesg, and run sns why there
       - {eval_time: 4m, alertname: TinySNSDataCorrupt, exp_alerts: []}
+      - eval_time: 5m
+        alertname: TinySNSDataCorrupt
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: h3}
+            exp_annotations:
+              summary: >-
+                The master at h3 has found corrupt data; check that host's disk with sudo dmesg, and run sns why there
 
   - name: Reads queue on two masters, and later writes do, which also delay the reads
     interval: 5s

@@ -50,12 +50,12 @@ groups:
           summary: Masters differ in the table {{ $labels.table }}, and no majority agrees; run sns status
 
       - alert: TinySNSDataCorrupt
-        expr: tinysns_master_recent_repairs > 0
+        expr: tinysns_master_recent_repairs > 0 or tinysns_slave_master_corrupt == 1
         labels: {severity: warning}
         annotations:
           summary: >-
-            The database of {{ $labels.instance }} was corrupt, and is rebuilt from another master; check that host's
-            disk with sudo dmesg, and see 'Corrupt files' in docs/operations.md
+            The master at {{ $labels.instance }} has found corrupt data; check that host's disk with sudo dmesg, and run
+            sns why there
 
       - alert: TinySNSPostsRefused
         expr: max(tinysns_master_refusing_posts) == 1

@@ -122,8 +122,8 @@ async def sns(service: LocalCluster, host: str, *words: object) -> "subprocess.C
     return await asyncio.to_thread(subprocess.run, command, env=environment, capture_output=True, text=True)
 
 
-async def metrics_of(service: LocalCluster, host: str) -> str:
-    url = f"http://{service.hosts[host].metrics['master']}/metrics"
+async def metrics_of(service: LocalCluster, host: str, process: str = "master") -> str:
+    url = f"http://{service.hosts[host].metrics[process]}/metrics"
     with await asyncio.to_thread(urlopen, url) as response:
         return response.read().decode()
 
@@ -215,7 +215,7 @@ async def test_a_corrupt_master_keeps_its_file_and_its_vote_until_a_valid_snapsh
 
 
 async def test_the_only_master_says_what_to_do_and_its_data_can_be_salvaged(make_service):
-    service = await start_with_posts(make_service, 1, run_master=TRUSTING_MASTER)
+    service = await start_with_posts(make_service, 1, run_master=TRUSTING_MASTER, metrics=True)
     file = database_of(service, "h1")
     await waiting.until(lambda: b"post 299" in file.read_bytes() and not Path(f"{file}-wal").stat().st_size)
     service.kill_host("h1")
@@ -232,6 +232,7 @@ async def test_the_only_master_says_what_to_do_and_its_data_can_be_salvaged(make
     lines = await explanation(service, "h1", Code.ONLY_COPY_DAMAGED)
     assert f"{database_of(service, 'h1')} is damaged" in lines["cause"]
     assert "salvage" in lines["next"]
+    assert "tinysns_slave_master_corrupt 1.0" in await metrics_of(service, "h1", "slave")
     backup = await sns(service, "h1", "backup", service.folder / "backup.db")
     assert (backup.returncode, "wrong checksum" in backup.stderr) == (1, True)
     salvage = await sns(service, "h1", "backup", "--salvage", database_of(service, "h1"), service.folder / "saved.db")
