@@ -25,6 +25,7 @@ from tinysns.domain.writes import Deletion, Follow, Login, Outcome, Post, Regist
 from tinysns.master.member_changes import Members
 from tinysns.replication import applier, comparer, snapshot_fetcher
 from tinysns.replication.interface import NotServing
+from tinysns.replication.problems import Problems
 from tinysns.storage import parts, wrong_data
 from tinysns.storage.integrity import expected_tables
 from tinysns.storage.lookups import Lookups
@@ -519,3 +520,14 @@ async def test_the_busiest_member_slows_the_comparison_down_but_never_stops_it(t
         await cluster.lead(1)
         cluster.members[2].replica.data.utilization = lambda: 0.7
         await until(lambda: spy.called and spy.call_args.args[1] == 0.7)
+
+
+@pytest.mark.parametrize(("is_repaired", "reason"), [(False, "slower"), (True, "because of its data")])
+async def test_a_member_that_is_aside_after_its_repair_is_not_called_slow(tmp_path, is_repaired, reason):
+    async with only_member(tmp_path) as member:
+        problems = Problems(
+            member.settings, mock.Mock(members=lambda: ([1], [])), lambda: None, is_repaired=is_repaired
+        )
+        problems.contact(leader=1, fetching=False)
+        problems.aside_changed(mock.Mock(members={1: "STATE"}))
+        assert reason in problems.refusal.sentence

@@ -105,7 +105,7 @@ class DataCorrupt(Event, frozen=True, tag="data_corrupt"):
 
     @property
     def sentence(self) -> str:
-        return f"{self.found}, so {self.host} fetches a snapshot of another master, and keeps voting"
+        return f"{self.found}, so {self.host} replaces it with a snapshot of another master"
 
 
 class DataRepaired(Event, frozen=True, tag="data_repaired"):

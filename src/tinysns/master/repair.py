@@ -133,8 +133,10 @@ class Repair:
         data, needed_bytes = self._settings.data, self._needed_bytes
         for make_room in (remove_leftovers, repairs.remove_file):
             await asyncio.to_thread(make_room, self._folder)
+        sentence = f"its repair needs {(needed_bytes >> 20) + 1} MiB of free space"
+        if shutil.disk_usage(data).free < needed_bytes:
+            log.warning("%s waits, because %s in %s", self._settings.name, sentence, data)
         while shutil.disk_usage(data).free < needed_bytes:
-            sentence = f"its repair needs {(needed_bytes >> 20) + 1} MiB of free space"
             self._report(of_folder(Code.DISK_FULL, sentence, data))
             await asyncio.sleep(_REVIEW_SECONDS)
         self._report_rejections("")

@@ -164,7 +164,7 @@ class SlaveState:
         """Return that problem, in a sentence about the master with this title."""
         cause = self.master_cause
         assert cause is not None
-        state = "only votes until it has repaired itself" if cause.is_of_repair else "cannot start"
+        state = "serves no clients until it has repaired itself" if cause.is_of_repair else "cannot start"
         return cause.told_as(f"{title} {state}: {cause.sentence}")
 
 

@@ -86,6 +86,9 @@ def _name(master: MasterState) -> str:
 def _of_leadership(cluster: ClusterState, found: Overview) -> Iterator[Symptom]:
     if not cluster.masters:
         yield Symptom(problem(Code.NO_MASTER_KNOWN, "no router knows any master"))
+    elif set(found.roles.values()) == {Role.STARTING}:  # only a repair gives this role
+        sentence = "the databases of all masters are corrupt, so none of them can repair itself"
+        yield Symptom(problem(Code.SNAPSHOTS_REJECTED, sentence), Kind.NO_LEADER)
     elif found.cause:
         kind = Kind.OTHER if found.writes is Writes.UNKNOWN else Kind.NO_LEADER
         yield Symptom(of_missing_leader(cluster, found.cause), kind)

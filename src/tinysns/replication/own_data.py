@@ -30,7 +30,7 @@ from tinysns.replication.survey import Survey
 from tinysns.runtime.settings import MasterSettings
 from tinysns.runtime.tasks import result_of
 from tinysns.storage import parts, wrong_data
-from tinysns.storage.damage import QUERY_ERRORS, Unreadable
+from tinysns.storage.damage import QUERY_ERRORS, WRONG_CHECKSUM, Unreadable, code_of
 from tinysns.storage.state import StateMachine
 from tinysns.storage.views import ReadView, Views
 from tinysns.wire.v1 import master_pb2 as pb
@@ -264,7 +264,8 @@ def _read(transaction: contextlib.ExitStack, view: ReadView, request: pb.SliceRe
     except parts.TooSlow:
         reply.is_too_slow = True
     except apsw.Error as e:
-        log.info("cannot read the database for a comparison: %s", e)
+        why = WRONG_CHECKSUM if code_of(e) == apsw.SQLITE_IOERR_DATA else e  # the scan acts on that
+        log.info("cannot read the database for a comparison: %s", why)
     reply.cpu_seconds = time.thread_time() - began
 
 

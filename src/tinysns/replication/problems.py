@@ -9,6 +9,7 @@ No sentence has a duration: slaves and clients keep a sentence for as long as it
 
 import asyncio
 import logging
+import math
 from collections.abc import Callable
 
 from raftnode import Aside, Disk, Elected, Health, Node, Status
@@ -24,6 +25,7 @@ log = logging.getLogger(__name__)
 
 _ANY_NUMBER = 2**64 - 1  # `free_inodes` on a file system without a limit
 _RESERVE_INODES = 256  # as in native/node/src/disk/space.rs
+_AFTER_REPAIR_SECONDS = 30.0  # the leader's decision to set a repairing master aside can outlast the repair by so long
 _LAGS = {
     "LINE": "it answers late; check its network and its share of the processors",
     "LOG": "it writes its log late; check the disk of {data}",
@@ -37,7 +39,9 @@ class Problems:
     `changed()` is called when a timeout or a rejected snapshot has changed `refusal`.
     """
 
-    def __init__(self, settings: MasterSettings, node: Node, changed: Callable[[], None]) -> None:
+    def __init__(
+        self, settings: MasterSettings, node: Node, changed: Callable[[], None], *, is_repaired: bool = False
+    ) -> None:
         self._settings, self._name = settings, settings.name
         self._grace_seconds = 2 * settings.consensus.election_seconds
         self._node, self._changed = node, changed
@@ -52,6 +56,7 @@ class Problems:
         self._aside = ""
         self._wrong_data: Problem | None = None
         self._has_asked_aside = False
+        self._repaired_at = self._loop.time() if is_repaired else -math.inf
         self._link = LeaderLink(settings.consensus.link_timeout_seconds)
         self.stopping = ""
         self.disk = ""
@@ -143,7 +148,8 @@ class Problems:
     def aside_changed(self, aside: Aside) -> None:
         """Update the refusal after a new decision of the leader."""
         stage = aside.members.get(self._settings.node)
-        if stage == "STATE" and self._has_asked_aside:  # the decision outlasts its cause by some seconds
+        has_asked = self._has_asked_aside or self._loop.time() < self._repaired_at + _AFTER_REPAIR_SECONDS
+        if stage == "STATE" and has_asked:  # the decision outlasts its cause by some seconds
             self._aside = f"{self._name} has stepped aside because of its data, and serves again in a few seconds"
         elif stage:
             self._aside = f"{self._name} is slower than the others: {_LAGS[stage].format(data=self._settings.data)}"

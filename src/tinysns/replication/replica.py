@@ -71,7 +71,7 @@ class View:
 class Replica:
     """The consensus member of this master. Implements interface.Submitter until `close`.
 
-    Run `run` as a task. `crash` must end the process.
+    Run `run` as a task. `crash` must end the process. `is_repaired`: this process has just replaced a corrupt database.
     """
 
     def __init__(
@@ -81,6 +81,8 @@ class Replica:
         node: raftnode.Node,
         state: StateMachine,
         crash: Callable[[BaseException], None],
+        *,
+        is_repaired: bool = False,
     ) -> None:
         self._loop = asyncio.get_running_loop()
         self._settings, self._cluster_id, self._crash = settings, cluster_id, crash
@@ -88,7 +90,7 @@ class Replica:
         self._names = {member.node: member.name for member in settings.members}
         self._applier = Applier(node, state, self._applied, crash, self._locked)
         self._compactor = Compactor(settings, node, state, self._applier)
-        self._problems = Problems(settings, node, self._reconsider)
+        self._problems = Problems(settings, node, self._reconsider, is_repaired=is_repaired)
         self.retention = RetentionLimit(settings, node, state)
         self.survey = Survey(settings, node, self.retention, self._problems, self._note_space)
         self.data = OwnData(settings, node, state, self._applier, self._problems, self.survey, self._reconsider)

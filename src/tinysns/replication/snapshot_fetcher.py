@@ -16,6 +16,7 @@ import grpc
 
 from tinysns.rpc.channels import Opener
 from tinysns.rpc.tls import MASTER, opener
+from tinysns.runtime.log_limit import LogLimit
 from tinysns.runtime.settings import MasterSettings, Member
 from tinysns.storage.schema import StateError
 from tinysns.storage.snapshots import BadCopy, Staged, Staging
@@ -116,7 +117,7 @@ class _Transfer:
         self._open_channel, self._new_staging, self._on_new_source = open_channel, new_staging, on_new_source
         self._cluster_id, self._at_least_index = cluster_id, at_least_index
         self._download: _Download | None = None
-        self._asked: set[str] = set()
+        self._asked: dict[str, LogLimit] = {}  # by address
         self.rejections: dict[str, _Rejection] = {}  # by address
 
     def resumes_at(self, address: str) -> bool:
@@ -133,7 +134,7 @@ class _Transfer:
         if address in self.rejections and began < self.rejections[address].retry_at:
             return None
         if address not in self._asked:
-            self._asked.add(address)
+            self._asked[address] = LogLimit(log)
             log.info("asking %s for a snapshot", address)
         try:
             return await self._finish(await self._receive(address), node)
@@ -148,7 +149,7 @@ class _Transfer:
             if isinstance(e, BadCopy):
                 self._reject(address, "is corrupt", began)
             await self._discard()
-        log.warning("cannot fetch a snapshot from %s: %s", address, why)
+        self._asked[address].warn(f"cannot fetch a snapshot from {address}: {why}")
         return None
 
     def _reject(self, address: str, why: str, began: float) -> None:
