@@ -27,7 +27,7 @@ def test_the_limits_of_clients_have_the_values_of_the_code() -> None:
         "calls of one connection that wait for [memory](how-it-works.md#load-shedding)": (
             f"{budget.MAX_WAITING_CLAIMS:,}"
         ),
-        "time until a master accepts a call": f"{budget.MAX_WAIT_SECONDS} s",
+        "time until a master [accepts a call](how-it-works.md#load-shedding)": f"{budget.MAX_WAIT_SECONDS} s",
         "timelines on a master": f"{feed.MAX_TIMELINES:,}",
         "timelines on a stream": f"{feed.MAX_STREAM_TIMELINES:,}",
         "time until the first message of a stream": f"{raw.FIRST_MESSAGE_SECONDS:g} s",

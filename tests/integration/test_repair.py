@@ -238,6 +238,7 @@ async def test_the_only_master_says_what_to_do_and_its_data_can_be_salvaged(make
     salvage = await sns(service, "h1", "backup", "--salvage", database_of(service, "h1"), service.folder / "saved.db")
     found = json.loads(salvage.stdout)
     assert (found["posts"], found["incomplete_tables"], found["wrong_pages"]) == (len(TEXTS) + 1, ["posts"], 1)
+    assert found["log_term"] > 1
     assert "saved 301 of about 301 posts" in salvage.stderr
     assert (await sns(service, "h1", "backup", "--verify", "--full", service.folder / "saved.db")).returncode == 0
     assert (service.folder / "saved.db").stat().st_mode & 0o777 == 0o600

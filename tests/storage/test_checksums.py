@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.storage.logs import CLUSTER, Log, digest, entry, stage
+from tests.storage.logs import CLUSTER, Log, digest, stage
 from tests.storage.plans import recording
 from tests.storage.shell import read_with_sqlite3
-from tinysns.domain.writes import Command, Deletion, Post
-from tinysns.storage import backups, checksums, pages, replay
+from tinysns.domain.writes import Deletion
+from tinysns.storage import backups, checksums, pages
 from tinysns.storage.checksums import PAGE_BYTES, SCAN_PAGES
 from tinysns.storage.damage import QUERY_ERRORS, Unreadable
 from tinysns.storage.layout import database_in_force
@@ -283,22 +283,3 @@ def test_an_emptied_file_is_corrupt_and_not_that_of_another_release(tmp_path: Pa
     database.write_bytes(b"")
     with pytest.raises(Unreadable, match="it is empty"):
         StateMachine.open(tmp_path, CLUSTER)
-
-
-@pytest.mark.parametrize("skipped", [0, 1])
-def test_a_salvage_continues_with_the_log_only_if_that_has_no_gap(
-    folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, skipped: int
-) -> None:
-    with opened(folder.rename(tmp_path / "state")) as (machine, _):
-        first, source = machine.applied_index + 1 + skipped, machine.database()
-    tail = [entry(first + at, Command(9, 1 + at, Post("ann", (f"late {at}",)))) for at in (0, 1)]
-    monkeypatch.setattr(replay, "_read", lambda *_: [(index, 1, index == first, data) for index, data in tail])
-    folder.with_name("log").mkdir()
-    contents, losses = backups.salvage(source, tmp_path / "salvaged.db")
-    with closing(connect_unchanging(tmp_path / "salvaged.db")) as database:
-        late = database.execute("SELECT text FROM posts WHERE text LIKE 'late%'").fetchall()
-        lost = database.execute("SELECT first_entry, last_entry FROM lost_entries").fetchall()
-    if skipped:
-        assert (late, f"it begins at entry {first}," in losses.log_problem) == ([], True)
-    else:
-        assert (late, lost, contents.applied_index) == ([("late 0",), ("late 1",)], [(first + 1,) * 2], first + 1)

@@ -137,7 +137,7 @@ def _maintain(machine: StateMachine, folder: Path) -> None:
     lose_first_page(Path(shutil.copy(folder / "backup.db", folder / "corrupt.db")), "posts")
     backups.salvage(folder / "corrupt.db", folder / "salvaged.db")
     (folder / "log").mkdir()
-    with mock.patch.object(replay, "_read", return_value=[(machine.applied_index + 1, 1, False, None)]):
+    with mock.patch.object(replay, "_read", return_value=(1, [(machine.applied_index + 1, 1, False, None)])):
         backups.salvage(machine.database(), folder / "replayed.db")
     backups.prepare(folder, folder / "backup.db", "new", 0)
 

@@ -43,13 +43,15 @@ pub fn found(path: &Path, voters: &[NodeId], learners: &[NodeId], index: u64) ->
     Log::open(path, FOUNDING_FILE_MB, FOUNDING_FILE_MB)?.found_behind(voters, learners, index)
 }
 
-/// Returns the entries after this index from a log that no member has open. Opening it can change its files.
-pub fn read_log(path: &Path, after: u64) -> Result<Vec<LogEntry>, StartError> {
+/// Returns the last term, and the entries after this index, of a log that no member has open. That can change its files.
+pub fn read_log(path: &Path, after: u64) -> Result<(u64, Vec<LogEntry>), StartError> {
     let log = Log::open(path, FOUNDING_FILE_MB, FOUNDING_FILE_MB)?;
     let records = log.records()?;
-    let first = after.max(records.base.index) + 1;
+    let first = (after + 1).min(records.last).max(records.base.index + 1); // the last entry has the term
     let entries = if first > records.last { Vec::new() } else { log.entries(first, records.last + 1, usize::MAX)? };
-    Ok(entries.into_iter().map(|entry| LogEntry::new(entry, records.hard.commit)).collect())
+    let term = entries.last().map_or(records.base.term, |entry| entry.term);
+    let later = entries.into_iter().filter(|entry| entry.index > after);
+    Ok((term, later.map(|entry| LogEntry::new(entry, records.hard.commit)).collect()))
 }
 
 const FOUNDING_FILE_MB: u64 = 16;

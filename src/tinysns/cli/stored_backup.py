@@ -35,7 +35,7 @@ def salvage(source: Path, file: Path) -> dict[str, object]:
             os.chown(file, file.parent.stat().st_uid, -1, follow_symlinks=False)
     summary = asdict(found) | asdict(losses)
     if losses.log_problem:
-        sentence = f"the last acknowledged writes may be missing, because the log beside {source} cannot be used"
+        sentence = f"the last acknowledged writes may be missing, which are only in the log beside {source}"
         click.echo(f"sns: {sentence}: {losses.log_problem}", err=True)
     if losses.incomplete_tables:
         if losses.wrong_pages:

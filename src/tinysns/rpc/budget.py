@@ -34,7 +34,7 @@ REPLIES_BYTES = 96 * 1024 * 1024  # more than the budget of timelines, which fir
 SENDS_BYTES = 32 * 1024 * 1024
 # A queue that serves its oldest call first would get to each one just before its deadline. So a unary call waits only
 # for this share of its time, or else for MAX_WAIT_SECONDS, which is that share of the published deadline. Without a
-# deadline, the only call of a connection waits for as long as it takes, because course clients do not retry.
+# deadline, the only claim of a connection waits for as long as it takes, because course clients do not retry.
 _WAIT_SHARE = 2 / 3
 MAX_WAIT_SECONDS = 10
 MAX_WAITING_CLAIMS = 8_000  # of one connection, so that it leaves most of a port's calls to the others

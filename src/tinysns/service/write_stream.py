@@ -127,7 +127,7 @@ class WriteStream:
             raw = await receive(self._context)
 
     async def _submit_with_room(self, raw: bytes) -> None:
-        """Keep the room until the writes are applied. If it waited for their answers, a client could keep it."""
+        """Keep the room until the writes are applied or the stream ends. A client can delay the sending of answers."""
         claim = budget.claim_for_requests()
         await claim.wait_for(len(raw))
         try:

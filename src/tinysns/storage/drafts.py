@@ -2,6 +2,7 @@
 
     .tinysns-draft-<id>      an empty file, on which the writer holds an flock
     .tinysns-draft-<id>.db   the draft
+    .tinysns-draft-<id>.d/   its writer's temporary files, if it has any
 
 The lock needs its own file. On NFS, an flock on the draft would block SQLite's locks.
 """
@@ -9,6 +10,7 @@ The lock needs its own file. On NFS, an flock on the draft would block SQLite's 
 import contextlib
 import fcntl
 import os
+import shutil
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
@@ -34,6 +36,12 @@ def draft_in(folder: Path) -> Iterator[Path]:
                 return
 
 
+def folder_beside(draft: Path) -> Path:
+    """Create a private folder that is removed with this draft."""
+    (folder := draft.with_suffix(".d")).mkdir(mode=0o700)
+    return folder
+
+
 @contextlib.contextmanager
 def _locked(path: Path, open_flags: int, lock_flags: int = 0) -> Iterator[None]:
     descriptor = os.open(path, os.O_RDWR | open_flags, 0o600)
@@ -45,5 +53,7 @@ def _locked(path: Path, open_flags: int, lock_flags: int = 0) -> Iterator[None]:
 
 
 def _remove(lock: Path) -> None:
+    with contextlib.suppress(FileNotFoundError):
+        shutil.rmtree(lock.with_name(lock.name + ".d"))
     for suffix in (".db", ".db-journal", ""):
         lock.with_name(lock.name + suffix).unlink(missing_ok=True)

@@ -72,7 +72,8 @@ class Losses:
     rebuilt_users: int  # known only from their posts and follows
     wrong_pages: int  # those of the source with a wrong checksum
     replayed_entries: int = 0  # from the log beside a master's own file (replay.py)
-    log_problem: str = ""  # why that log was of no use
+    log_term: int = 0  # of its last entry
+    log_problem: str = ""  # why writes of that log may be missing
 
 
 def copy_valid_rows(source: Path, target: Path) -> tuple[Losses, int]:

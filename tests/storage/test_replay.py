@@ -1,0 +1,67 @@
+"""The salvage of a master's own file continues with its log. tests/integration/test_repair.py reads a real log."""
+
+from contextlib import closing
+
+import pytest
+
+from tests.storage.logs import CLUSTER, entry, lose_first_page
+from tinysns.domain.writes import Command, Login, Post
+from tinysns.storage import backups, drafts, replay
+from tinysns.storage.schema import connect_unchanging
+from tinysns.storage.state import StateMachine
+
+STORED = [entry(1, Command(7, 1, Login("ann"))), entry(2, Command(7, 2, Login("bob")))]
+
+
+@pytest.fixture
+def salvage(tmp_path, monkeypatch):
+    """Ann posts twice from this entry on, and only the first is known as committed. A retry follows."""
+
+    def salvage(first=3, lost_table=""):
+        with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
+            machine.apply(STORED, 2)
+            source = machine.database()
+        if lost_table:
+            lose_first_page(source, lost_table)
+        tail = [entry(first + at, Command(7, n, Post("ann", (f"post {n}",)))) for at, n in enumerate((3, 4, 3))]
+        monkeypatch.setattr(replay, "_read", lambda *_: (5, [(index, 5, index == first, data) for index, data in tail]))
+        (tmp_path / "log").mkdir()
+        _, losses = backups.salvage(source, tmp_path / "salvaged.db")
+        with closing(connect_unchanging(tmp_path / "salvaged.db")) as database:
+            texts = [text for (text,) in database.execute("SELECT text FROM posts")]
+            return texts, losses, database.execute("SELECT first_entry, last_entry FROM lost_entries").fetchall()
+
+    return salvage
+
+
+def test_all_entries_are_applied_once_and_timelines_reload_from_the_uncommitted_ones(salvage):
+    texts, losses, doubtful = salvage()
+    assert (texts, doubtful) == (["post 3", "post 4"], [(4, 5)])
+    assert (losses.incomplete_tables, losses.log_term, losses.log_problem) == ([], 5, "")
+
+
+def test_a_log_that_leaves_a_gap_is_not_applied(salvage):
+    texts, losses, _ = salvage(first=4)
+    assert (texts, "begins at entry 4" in losses.log_problem) == ([], True)
+
+
+def test_lost_sessions_lose_no_write_of_the_log(salvage):
+    texts, losses, _ = salvage(lost_table="sessions")
+    assert (texts, losses.incomplete_tables, losses.estimated["posts"]) == (["post 3", "post 4"], ["sessions"], 2)
+
+
+def test_the_posts_of_lost_users_count_as_lost(salvage):
+    texts, losses, _ = salvage(lost_table="users")
+    assert (texts, "posts" in losses.incomplete_tables, losses.estimated["posts"]) == ([], True, 2)
+
+
+def test_a_lost_applied_index_is_reported(salvage):
+    assert "meta" in salvage(lost_table="meta")[1].log_problem
+
+
+def test_the_next_draft_removes_the_folder_of_a_killed_salvage(tmp_path):
+    (lock := tmp_path / f".tinysns-draft-{32 * 'a'}").touch()
+    (drafts.folder_beside(lock.with_name(f"{lock.name}.db")) / "copy").touch()
+    with drafts.draft_in(tmp_path):
+        pass
+    assert [*tmp_path.iterdir()] == []
