@@ -39,7 +39,8 @@ MAX_RECENT_REPAIRS = 3
 _POLL_SECONDS = 0.05
 _LINK_SECONDS = 0.2  # to learn which masters are up and which one leads, for the order of the sources
 _REVIEW_SECONDS = 1.0
-_TRANSFER_SECONDS = 1.0  # between two handovers, because the successor may be repairing itself too, and hand back
+# The pause between two handovers doubles, because the successor may be repairing itself too, and hand back.
+_TRANSFER_SECONDS, _MAX_TRANSFER_SECONDS = 1.0, 30.0
 # For a state at this index, the native member hands out no entry and asks for no snapshot.
 _BEYOND_ALL_ENTRIES = 1 << 62
 
@@ -57,7 +58,7 @@ class Repair:
         self._settings, self._cluster_id, self._on_problem = settings, cluster_id, on_problem
         self._folder, self._found = settings.data / "state", corrupt.found
         self._leader, self._lost_peers = 0, {member.node for member in settings.members}
-        self._transfer_at = 0.0
+        self._transfer_at, self._transfer_seconds = 0.0, _TRANSFER_SECONDS
         self._snapshot_bytes = 0  # as last announced; the corrupt file can be far smaller
         earlier = repairs.read(self._folder)
         self.count = earlier.count + 1 if earlier else 1
@@ -101,7 +102,8 @@ class Repair:
                 case raftnode.Note(warning=True):
                     log.warning("%s", event.text)
         if self._leader == self._settings.node and time.monotonic() >= self._transfer_at:
-            self._transfer_at = time.monotonic() + _TRANSFER_SECONDS
+            self._transfer_at = time.monotonic() + self._transfer_seconds
+            self._transfer_seconds = min(2 * self._transfer_seconds, _MAX_TRANSFER_SECONDS)
             node.transfer()
 
     async def _fetch(self, node: raftnode.Node) -> snapshot_fetcher.Fetched:
