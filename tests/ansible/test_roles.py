@@ -57,11 +57,11 @@ def test_a_slave_waits_longer_for_a_hanging_master_than_the_voters(
 
 @pytest.mark.parametrize(
     ("settings", "limit", "sheds"),
-    [({}, 0, True), ({"master_max_waiting_calls": "200"}, 200, True), ({"router_course_clients": "master"}, 0, False)],
+    [({}, 0, None), ({"master_max_waiting_calls": "200"}, 200, None), ({"router_course_clients": "master"}, 0, False)],
 )
-def test_a_master_gets_the_limits_on_waiting_calls(settings: dict[str, object], limit: int, sheds: bool) -> None:
+def test_a_master_gets_the_limits_on_waiting_calls(settings: dict[str, object], limit: int, sheds: bool | None) -> None:
     templates = jinja2.Environment(loader=jinja2.FileSystemLoader(REPOSITORY / "roles/master/templates"))
     templates.filters["bool"] = bool
     defaults = yaml.safe_load((REPOSITORY / "roles/master/defaults/main.yml").read_text())
     written = tomllib.loads(templates.get_template("master.toml.j2").render(defaults | settings))
-    assert (written["max_waiting_calls"], written["sheds_late_calls"]) == (limit, sheds)
+    assert (written["max_waiting_calls"], written.get("sheds_late_calls")) == (limit, sheds)
