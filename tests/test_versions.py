@@ -43,7 +43,7 @@ COPIES = [
     ("docs/deploying.md", f"The service runs with Python {OLDEST} to {NEWEST}"),
     ("docs/deploying.md", f"Python {BOOTSTRAP} as `/usr/bin/python3`"),
     ("meta/runtime.yml", f'requires_ansible: ">={OLDEST_ANSIBLE}.0"'),
-    ("playbooks/parts/lookup_plugins/with_this_collection.py", f"_ANSIBLE = ({OLDEST_ANSIBLE.replace('.', ', ')})"),
+    ("playbooks/parts/lookup_plugins/tinysns_collection.py", f"_ANSIBLE = ({OLDEST_ANSIBLE.replace('.', ', ')})"),
     ("requirements/control/oldest-ansible.txt", f"ansible-core=={OLDEST_ANSIBLE}.0 "),
     ("requirements/control/newest-ansible.txt", f"ansible-core=={NEWEST_ANSIBLE}."),
     *((f"requirements/pythons/{version}.txt", f"/python-{version}.") for version in PYTHONS + FOR_PIP),

@@ -53,7 +53,7 @@
       tags: always
 
     - name: Complete the inventory  # the lookup checks the version of Ansible, and finds the collection
-      ansible.builtin.import_tasks: "{{ lookup('with_this_collection', 'tasks/complete_inventory.yml') }}"
+      ansible.builtin.import_tasks: "{{ lookup('tinysns_collection', 'tasks/complete_inventory.yml') }}"
 
 - name: Check the variables of this playbook
   hosts: tinysns_hosts

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 import yaml
+from ansible.plugins.loader import get_all_plugin_loaders
 
 from tests.ansible import collection
 from tests.ansible.playbook import REPOSITORY, Outcome, play
@@ -44,3 +45,24 @@ def test_settings_that_our_plays_cannot_see_give_a_warning(tmp_path: Path) -> No
     assert f"Warning: router_policy in {tmp_path}/group_vars/all.yml" in outcome.prose
     assert f"Warning: service_public_ip in {tmp_path}/host_vars/h1/sns.yml" in outcome.prose
     assert outcome.prose.count("move it to the inventory") == 2
+
+
+def test_each_plugin_that_ansible_finds_by_a_short_name_has_our_prefix() -> None:
+    """Ansible prefers the plugins beside any loaded playbook to those of the project, also in the project's plays."""
+    kinds = {loader.subdir for _, loader in get_all_plugin_loaders() if loader.subdir}
+    folders = [REPOSITORY, *REPOSITORY.glob("playbooks/**/"), *REPOSITORY.glob("roles/*/")]
+    names = [file.name for folder in folders for kind in kinds for file in folder.glob(f"{kind}/*") if file.is_file()]
+    assert names
+    assert [name for name in names if not name.startswith("tinysns_")] == []
+
+
+def test_a_project_keeps_its_roles_that_have_the_names_of_ours(tmp_path: Path) -> None:
+    names = [role.name for role in (REPOSITORY / "roles").iterdir()]
+    for name in names:
+        write(tmp_path / f"roles/{name}/tasks/main.yml", f"- debug: {{msg: my own {name}}}")
+    included = {"include_role": {"name": "{{ item }}"}, "loop": names}
+    web = {"hosts": "web1", "gather_facts": False, "roles": names, "tasks": [included]}
+    write(tmp_path / "site.yml", yaml.safe_dump([{"import_playbook": str(REPOSITORY / "deploy.yml")}, web]))
+    write(tmp_path / "hosts", HOSTS)
+    outcome = play("site.yml", "-i", "hosts", "--limit=web1", folder=tmp_path, environment=collection.environment())
+    assert outcome.succeeded().output.count("my own ") == 2 * len(names)

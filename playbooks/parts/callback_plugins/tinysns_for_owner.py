@@ -1,4 +1,4 @@
-"""The callback `for_owner`. Every playbook imports a file beside this folder, so Ansible loads it without a setting."""
+"""Every playbook imports a file beside this folder, so Ansible loads this callback without a setting."""
 
 import atexit
 import os
@@ -9,7 +9,7 @@ from typing import Any
 from ansible.plugins.callback import CallbackBase
 
 DOCUMENTATION = """
-name: for_owner
+name: tinysns_for_owner
 type: aggregate
 short_description: Give the files that root has created in a checkout to its owner, when the playbook ends
 description:
@@ -22,7 +22,7 @@ _CHECKOUT = Path(__file__).resolve().parents[3]
 class CallbackModule(CallbackBase):
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"
-    CALLBACK_NAME = "for_owner"
+    CALLBACK_NAME = "tinysns_for_owner"
     CALLBACK_NEEDS_ENABLED = False
 
     def v2_playbook_on_start(self, playbook: Any) -> None:

@@ -1,4 +1,4 @@
-"""The callback `progress`. Every playbook imports a file beside this folder, so Ansible loads it without a setting."""
+"""Every playbook imports a file beside this folder, so Ansible loads this callback without a setting."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from typing import Any
 from ansible.plugins.callback import CallbackBase
 
 DOCUMENTATION = """
-name: progress
+name: tinysns_progress
 type: aggregate
 short_description: Say every 15 s which task is still running, on which hosts, and why
 description:
@@ -44,7 +44,7 @@ class _Wait:
 class CallbackModule(CallbackBase):
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"
-    CALLBACK_NAME = "progress"
+    CALLBACK_NAME = "tinysns_progress"
     CALLBACK_NEEDS_ENABLED = False
 
     def __init__(self) -> None:

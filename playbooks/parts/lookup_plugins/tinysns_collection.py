@@ -1,4 +1,4 @@
-"""The lookup `with_this_collection`. It is outside the collection, so that every Ansible can find and load it."""
+"""The lookup `tinysns_collection`. It is outside the collection, so that every Ansible can find and load it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ansible.release import __version__
 from ansible.utils import collection_loader
 
 DOCUMENTATION = """
-name: with_this_collection
+name: tinysns_collection
 short_description: Let Ansible find the collection of this checkout, and return the given file name
 description:
   - Ansible searches the folder C(collections) beside the playbook that you run, and not beside an imported one.
