@@ -81,7 +81,7 @@ def test_the_docs_name_only_ranges_that_tests_run(page: str) -> None:
 
 
 def test_the_table_of_systems_calls_the_supported_versions_tested() -> None:
-    rows = re.findall(r"(?m)^\| (.+?) \| (.+) \|$", (ROOT / "docs/start.md").read_text())
+    rows = re.findall(r"(?m)^\| (.+?) \| (.+) \|$", (ROOT / "CONTRIBUTING.md").read_text())
 
     def tested(wanted_use: str, version: str) -> set[str]:
         return {found for use, system in rows if use == wanted_use for found in re.findall(version, system)}

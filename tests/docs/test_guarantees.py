@@ -1,10 +1,10 @@
-"""Each guarantee has tests in the table of tests/README.md, and these tests exist."""
+"""Each guarantee has tests in the list of tests/README.md, and these tests exist."""
 
 import re
 
 from tests.docs.pages import ROOT
 
-ROWS = re.findall(r"(?m)^\| (G[^|]*) \|[^|]*\| `(.*)::(.*)` \|$", (ROOT / "tests/README.md").read_text())
+ROWS = re.findall(r"(?m)^- (G[^:]*): `(.*)::(.*)`$", (ROOT / "tests/README.md").read_text())
 
 
 def test_each_guarantee_has_a_test() -> None:
@@ -12,6 +12,6 @@ def test_each_guarantee_has_a_test() -> None:
     assert {name for names, _, _ in ROWS for name in names.split(", ")} == guarantees != set()
 
 
-def test_each_test_of_the_table_exists() -> None:
+def test_each_test_of_the_list_exists() -> None:
     texts = {file: (ROOT / "tests" / file).read_text() for _, file, _ in ROWS}
     assert [test for _, file, test in ROWS if not re.search(rf"\b(def|fn) {test}\(", texts[file])] == []

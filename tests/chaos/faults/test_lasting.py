@@ -1,6 +1,5 @@
 """A fault that lasts can be undone by the host alone before it is done, and is undone once and for all."""
 
-import re
 import subprocess
 from collections.abc import Iterator
 from contextlib import suppress
@@ -16,6 +15,7 @@ from chaos.hosts.inventory import InventoryHost
 from chaos.hosts.remotes import RemoteError
 from chaos.records.kinds import Target
 from tests.chaos.fake_hosts import FakeHosts, cluster
+from tests.docs.pages import blocks
 from tests.namespaces import unshare
 from tests.waiting import wait_until
 from tinysns.local import keeper
@@ -155,7 +155,7 @@ def test_every_script_has_valid_shell_syntax(name: tuple[str, str]) -> None:
 
 @pytest.mark.root
 def test_the_example_fault_in_the_docs_works() -> None:
-    (code,) = re.findall("```python\n(.*?)```", (Path(__file__).parents[3] / "docs/chaos.md").read_text(), re.DOTALL)
+    (code,) = (block for block in blocks("CONTRIBUTING.md", ("python",)) if "(Lasting)" in block)
     assert len(code.splitlines()) < 40
     names: dict[str, Any] = {}
     exec(code, names)
