@@ -1,4 +1,4 @@
-"""The links, files, make targets, commands and options that the docs name exist."""
+"""The links, files, make targets, commands and options that the docs name exist, and the manual stays short."""
 
 import re
 import subprocess
@@ -15,6 +15,7 @@ from tinysns import client
 MANUAL = [page for page in PAGES if page != "CHANGELOG.md"]  # the changelog also names things that were removed
 PROGRAMS = {"sns": tinysns.cli.__main__.main, "sns-chaos": chaos.cli.cli}
 CREATED_BY_THE_USER = {"chaos/faults/route.py"}
+MAX_WORDS = 30_000
 
 
 def links(page: str) -> list[str]:
@@ -47,6 +48,11 @@ def test_links_lead_to_a_file_and_a_heading(page: str) -> None:
 
 def test_the_readme_links_to_every_page() -> None:
     assert set(PAGES) - set(links("README.md")) == {"README.md"}
+
+
+def test_the_manual_is_short_enough_to_read() -> None:
+    words = {page: len((ROOT / page).read_text().split()) for page in PAGES}
+    assert sum(words.values()) <= MAX_WORDS, f"cut repetition and rare detail before you add more: {words}"
 
 
 @pytest.mark.parametrize("page", MANUAL)
