@@ -1,4 +1,5 @@
 # Tests when each alert fires. Run: promtool test rules monitoring/alerts.test.yml
+# tests/integration/test_observing.py repeats each case without a cluster's name among other clusters.
 rule_files: [alerts.yml]
 evaluation_interval: 5s  # promtool does not read the interval of the group
 tests:
@@ -197,3 +198,66 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: h3}
             exp_annotations: {summary: The data disk of h3 has 100MiB left}
+
+  - name: All masters of one of two clusters are down for an hour, and are then removed from the targets
+    interval: 1m
+    input_series:
+      - {series: 'tinysns_master_leading{tinysns_cluster="a", instance="a1"}', values: '1x70'}
+      - {series: 'tinysns_master_leading{tinysns_cluster="b", instance="b1"}', values: '1 stale'}
+      - {series: 'up{job="tinysns", instance="a1"}', values: '1x70'}
+      - {series: 'up{job="tinysns", instance="a2"}', values: '0x70'}  # has never responded
+      - {series: 'up{job="tinysns", instance="b1"}', values: '1 0x60 stale'}
+    alert_rule_test:
+      - eval_time: 1h
+        alertname: TinySNSNoLeader
+        exp_alerts:
+          - exp_labels: {severity: critical, tinysns_cluster: b}
+            exp_annotations: {summary: 'The cluster has no leader, so writes wait'}
+      - {eval_time: 62m, alertname: TinySNSNoLeader, exp_alerts: []}
+
+  - name: No master has responded since Prometheus started
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tinysns", instance="h1"}', values: '0x2'}
+    alert_rule_test:
+      - &no_leader
+        eval_time: 1m
+        alertname: TinySNSNoLeader
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: 'The cluster has no leader, so writes wait'}
+
+  - name: Prometheus has no targets
+    alert_rule_test: [*no_leader]
+
+  - name: A slow deploy moves the router away from a lost host, and later a voter fails
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tinysns", instance="lost"}', values: '1 0x20'}
+      - {series: 'up{job="tinysns", instance="h1"}', values: '1x21'}
+      - {series: 'up{job="tinysns", instance="h2"}', values: '1x21'}
+      - {series: 'up{job="tinysns", instance="h3"}', values: '1x21'}
+      - {series: 'tinysns_master_leading{tinysns_cluster="old", instance="lost"}', values: '0 stale'}
+      - {series: 'tinysns_master_leading{tinysns_cluster="old", instance="h1"}', values: '1x3 0 stale'}
+      - {series: 'tinysns_master_leading{tinysns_cluster="old", instance="h2"}', values: '0 stale'}
+      - {series: 'tinysns_master_leading{tinysns_cluster="old", instance="h3"}', values: '0 stale'}
+      - {series: 'tinysns_master_serving{tinysns_cluster="old", instance="h1"}', values: '1x4 stale'}
+      - {series: 'tinysns_master_voters{tinysns_cluster="old", instance="h1"}', values: '3x4 stale'}
+      - {series: 'tinysns_master_leading{tinysns_cluster="new", instance="h1"}', values: '_x6 0x15'}
+      - {series: 'tinysns_master_leading{tinysns_cluster="new", instance="h2"}', values: '_ 0x2 1x17'}
+      - {series: 'tinysns_master_leading{tinysns_cluster="new", instance="h3"}', values: '_ 0x20'}
+      - {series: 'tinysns_master_serving{tinysns_cluster="new", instance="h1"}', values: '_x6 1x15'}
+      - {series: 'tinysns_master_serving{tinysns_cluster="new", instance="h2"}', values: '_ 1x20'}
+      - {series: 'tinysns_master_serving{tinysns_cluster="new", instance="h3"}', values: '_ 1x12 0x7'}
+      - {series: 'tinysns_master_voters{tinysns_cluster="new", instance="h2"}', values: '_ 3x20'}
+    promql_expr_test:
+      - expr: >-
+          count_over_time(ALERTS{alertname=~"TinySNSNoLeader|TinySNSQuorumAtRisk", alertstate="firing"}[13m])
+        eval_time: 13m
+        exp_samples: []
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: TinySNSQuorumAtRisk
+        exp_alerts:
+          - exp_labels: {severity: warning, tinysns_cluster: new}
+            exp_annotations: {summary: Only 2 voters serve; one more failure stops writes}

@@ -1,10 +1,30 @@
 # Alerts for Prometheus. The section "Alerts" in docs/operations.md explains each one.
+#
+# Two labels tell clusters apart: tinysns_cluster, which each process sets to its router's address, and the optional
+# target label cluster. The metric up has only the second.
 groups:
   - name: tinysns
     interval: 1s  # so that an alert follows its scrape at once; the default is one minute
     rules:
+      # A deploy that moves the router renames the masters one by one, so that one cluster has two names for a while.
+      - record: tinysns:former_names
+        expr: >-
+          last_over_time(tinysns:masters[5m]) and on (cluster, instance) tinysns_master_leading
+          unless on (cluster, tinysns_cluster, instance) tinysns_master_leading
+
+      - record: tinysns:masters  # remembers those that are down, for as long as they are targets
+        expr: >-
+          group by (cluster, tinysns_cluster, instance) (tinysns_master_leading)
+          or (tinysns:masters and on (cluster, instance) up{job="tinysns"}
+            unless on (cluster, tinysns_cluster) tinysns:former_names)
+
+      # A master that serves has a leader, even under another name. The last two lines apply if no master is known.
       - alert: TinySNSNoLeader
-        expr: absent(tinysns_master_leading == 1)  # also if no master answers
+        expr: >-
+          (group by (cluster, tinysns_cluster) (tinysns:masters)
+            unless on (cluster, tinysns_cluster) (tinysns_master_leading == 1 or tinysns_master_serving == 1))
+          or (group by (cluster) (up{job="tinysns"}) unless on (cluster) tinysns:masters)
+          or absent(up{job="tinysns"} or tinysns:masters)
         for: 15s
         labels: {severity: critical}
         annotations:
@@ -12,17 +32,22 @@ groups:
 
       - alert: TinySNSQuorumAtRisk  # a voter is missing, and the others are just a quorum. Readers do not count
         expr: >-
-          sum((tinysns_master_aside == 1 or max without (master, table) (tinysns_master_data_differs) == 1
-            or tinysns_master_serving) unless tinysns_master_voting == 0)
-          < max(tinysns_master_voters and tinysns_master_leading == 1)
-          <= floor(max(tinysns_master_voters and tinysns_master_leading == 1) / 2) + 1
+          sum by (cluster, tinysns_cluster) (
+            (tinysns_master_aside == 1 or max without (master, table) (tinysns_master_data_differs) == 1
+              or tinysns_master_serving) unless tinysns_master_voting == 0)
+          < max by (cluster, tinysns_cluster) (tinysns_master_voters and tinysns_master_leading == 1)
+          <= floor(max by (cluster, tinysns_cluster) (tinysns_master_voters and tinysns_master_leading == 1) / 2) + 1
+          unless on (cluster, tinysns_cluster)
+            (tinysns:former_names or tinysns:masters and on (cluster, instance) tinysns:former_names)
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: Only {{ $value }} voters serve; one more failure stops writes
 
       - alert: TinySNSReaderMissing
-        expr: max(tinysns_router_configured_readers) - max(tinysns_router_readers) > 0
+        expr: >-
+          max by (cluster, tinysns_cluster) (tinysns_router_configured_readers)
+          - max by (cluster, tinysns_cluster) (tinysns_router_readers) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -44,7 +69,7 @@ groups:
             ansible-playbook playbooks/replace.yml -e replace_host={{ $labels.master }} -e replace_discard=yes
 
       - alert: TinySNSDataDisputed
-        expr: max by (table) (tinysns_master_data_disputed) == 1
+        expr: max by (cluster, tinysns_cluster, table) (tinysns_master_data_disputed) == 1
         labels: {severity: critical}
         annotations:
           summary: Masters differ in the table {{ $labels.table }}, and no majority agrees; run sns status
@@ -58,20 +83,22 @@ groups:
             sns why there
 
       - alert: TinySNSPostsRefused
-        expr: max(tinysns_master_refusing_posts) == 1
+        expr: max by (cluster, tinysns_cluster) (tinysns_master_refusing_posts) == 1
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: The cluster rejects posts because its disks are nearly full
 
       - alert: TinySNSOverloaded  # this and the next one need no `for`, because masters report only sustained queueing
-        expr: sum(tinysns_master_overloaded) > 0 unless sum(tinysns_master_writes_overloaded) > 0
+        expr: >-
+          sum by (cluster, tinysns_cluster) (tinysns_master_overloaded) > 0
+          unless sum by (cluster, tinysns_cluster) (tinysns_master_writes_overloaded) > 0
         labels: {severity: warning}
         annotations:
           summary: Reads exceed the capacity of {{ $value }} of the masters
 
       - alert: TinySNSWritesOverloaded
-        expr: sum(tinysns_master_writes_overloaded) > 0
+        expr: sum by (cluster, tinysns_cluster) (tinysns_master_writes_overloaded) > 0
         labels: {severity: warning}
         annotations:
           summary: Writes exceed the capacity of the cluster
@@ -90,14 +117,16 @@ groups:
           summary: The slave {{ $labels.instance }} keeps restarting its master
 
       - alert: TinySNSMasterBehind
-        expr: scalar(max(tinysns_master_commit_index)) - tinysns_master_applied_index > 10000
+        expr: >-
+          max by (cluster, tinysns_cluster) (tinysns_master_commit_index)
+          - on (cluster, tinysns_cluster) group_right () tinysns_master_applied_index > 10000
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: The master {{ $labels.instance }} is {{ $value }} log entries behind
 
       - alert: TinySNSElections
-        expr: max(changes(tinysns_master_term[15m])) > 5
+        expr: max by (cluster, tinysns_cluster) (changes(tinysns_master_term[15m])) > 5
         labels: {severity: warning}
         annotations:
           summary: Leadership has changed {{ $value }} times in 15 minutes

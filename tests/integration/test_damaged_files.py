@@ -103,7 +103,7 @@ async def test_an_edited_database_is_named_everywhere_and_is_no_source(
     assert (backup.returncode, "differs" in backup.stderr, [*service.folder.glob("*.db")]) == (1, True, [])
     metrics = f"http://{service.hosts[host].metrics['master']}/metrics"
     with await asyncio.to_thread(urlopen, metrics) as response:
-        assert f'tinysns_master_data_differs{{master="{host}",table="posts"}} 1.0' in response.read().decode()
+        assert re.search(rf'_data_differs\{{master="{host}",table="posts",.*\}} 1.0', response.read().decode())
     settings = load(service.folder / "h2/master.toml", MasterSettings)
     sources, reasons = [member for member in settings.members if member.name == host], asyncio.Queue()
     cluster_id = found["masters"][0]["cluster_id"]

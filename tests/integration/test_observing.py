@@ -11,6 +11,7 @@ import urllib.parse
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
+from string import Template
 from typing import Any
 
 import pytest
@@ -31,6 +32,8 @@ PROGRAMS = REPOSITORY / "build/prometheus/usr/bin"  # `scripts/setup test` puts 
 
 _ROW = re.compile(r"^- `(tinysns_\w+)`: (.+)$", re.MULTILINE)
 _HELP = re.compile(r"^# HELP (tinysns_\w+) (.+)$", re.MULTILINE)
+DASHBOARD = json.loads((MONITORING / "dashboard.json").read_text())
+QUERIES = [target["expr"] for panel in DASHBOARD["panels"] for target in panel["targets"]]
 CLUSTER = {"hosts": 3, "metrics": True}
 
 
@@ -66,16 +69,15 @@ def ask(prometheus: str, path: str, **query: str) -> Any:
     return json.loads(get(prometheus, f"api/v1/{path}", **query))["data"]
 
 
-def dashboard() -> list[str]:
-    """Its queries."""
-    panels = json.loads((MONITORING / "dashboard.json").read_text())["panels"]
-    return [target["expr"].replace("$__rate_interval", "1m") for panel in panels for target in panel["targets"]]
+def filled(query: str, service: LocalCluster) -> str:
+    """Return a query of the dashboard as Grafana sends it when this cluster is selected."""
+    return Template(query).substitute(__rate_interval="1m", cluster=".*", router=service.hosts["h1"].router)
 
 
 async def test_prometheus_finds_what_the_dashboard_asks_for_and_no_alert_fires(
-    told: dict[str, str], prometheus: str
+    service: LocalCluster, told: dict[str, str], prometheus: str
 ) -> None:
-    missing = {f"count(up == 1) == {len(told)}", *dashboard()}
+    missing = {f"count(up == 1) == {len(told)}", *(filled(query, service) for query in QUERIES)}
 
     async def nothing_is_missing() -> bool:
         try:
@@ -87,6 +89,18 @@ async def test_prometheus_finds_what_the_dashboard_asks_for_and_no_alert_fires(
     await until(nothing_is_missing, "Prometheus has a series for each query, and no alert")
     (group,) = ask(prometheus, "rules")["groups"]
     assert {rule["health"] for rule in group["rules"]} == {"ok"}
+    selector, label = re.fullmatch(
+        r"label_values\((.*), (\w+)\)", DASHBOARD["templating"]["list"][-1]["query"]
+    ).groups()
+    assert ask(prometheus, f"label/{label}/values", **{"match[]": filled(selector, service)}) == [
+        service.hosts["h1"].router
+    ]
+
+
+def test_each_query_of_the_dashboard_reads_only_the_selected_cluster() -> None:
+    metric = re.compile(r"\b(?:up|ALERTS|(?:tinysns|process|scrape)[_:][\w:]+)\b")
+    selected = re.compile(r'[\w:]+\{cluster=~"\$cluster", tinysns_cluster="\$router"')
+    assert [query for query in QUERIES if metric.search(selected.sub("", query))] == []
 
 
 async def test_the_first_row_of_the_dashboard_shows_what_a_client_has_done(
@@ -95,9 +109,8 @@ async def test_the_first_row_of_the_dashboard_shows_what_a_client_has_done(
     async def shown() -> dict[str, float]:
         """Return the series of that row that are above 0, by their panel and legend."""
         found = {}
-        panels = json.loads((MONITORING / "dashboard.json").read_text())["panels"]
-        for panel, target in ((p, t) for p in panels if p["gridPos"]["y"] == 0 for t in p["targets"]):
-            for series in ask(prometheus, "query", query=target["expr"].replace("$__rate_interval", "1m"))["result"]:
+        for panel, target in ((p, t) for p in DASHBOARD["panels"] if p["gridPos"]["y"] == 0 for t in p["targets"]):
+            for series in ask(prometheus, "query", query=filled(target["expr"], service))["result"]:
                 legend = target["legendFormat"].replace("{{instance}}", "").replace("{{", "{").replace("}}", "}")
                 if (value := float(series["value"][1])) > 0:
                     found[f"{panel['title']}: {legend.format_map(series['metric'])}"] = value
@@ -132,7 +145,45 @@ def test_alerts_fire_when_they_should_and_name_a_remedy() -> None:
     (group,) = yaml.safe_load((MONITORING / "alerts.yml").read_text())["groups"]
     assert group["interval"] == "1s", "by default Prometheus would look once a minute"
     runbook = (REPOSITORY / "docs/operations.md").read_text()
-    assert [rule["alert"] for rule in group["rules"]] == re.findall(r"^\| `(TinySNS\w+)` \|", runbook, re.MULTILINE)
+    alerts = [rule["alert"] for rule in group["rules"] if "alert" in rule]
+    assert alerts == re.findall(r"^\| `(TinySNS\w+)` \|", runbook, re.MULTILINE)
+
+
+def among_other_clusters(case: dict[str, Any], label: str) -> dict[str, Any]:
+    """Return a case of alerts.test.yml whose cluster has this label, beside three others with constant values."""
+    series = []
+    for one in case["input_series"]:
+        is_labeled = label == "cluster" or not one["series"].startswith("up{")  # no process exports `up`
+        for name, values in {"own": one["values"], "zero": "0x120", "one": "1x120", "huge": "1000000000x120"}.items():
+            text = one["series"] if name == "own" else one["series"].replace('instance="', f'instance="{name}-')
+            series.append(
+                {"series": text.replace("{", f'{{{label}="{name}", ') if is_labeled else text, "values": values}
+            )
+    checks = []
+    for check in case["alert_rule_test"]:
+        firing = f'alertname="{check["alertname"]}", alertstate="firing"'
+        own = f'ALERTS{{{firing}, {label}="own"}} or ALERTS{{{firing}, instance=~"h[0-9]"}}'
+        expected = (", ".join(f'{k}="{v}"' for k, v in alert["exp_labels"].items()) for alert in check["exp_alerts"])
+        checks.append(
+            {
+                "expr": f"count without ({label}, alertname, alertstate) ({own})",
+                "eval_time": check["eval_time"],
+                "exp_samples": [{"labels": f"{{{labels}}}", "value": 1} for labels in expected],
+            }
+        )
+    return {"name": case["name"], "interval": case["interval"], "input_series": series, "promql_expr_test": checks}
+
+
+@pytest.mark.parametrize("label", ["tinysns_cluster", "cluster"])
+def test_no_alert_depends_on_another_cluster(label: str, tmp_path: Path) -> None:
+    tests = yaml.safe_load((MONITORING / "alerts.test.yml").read_text())
+    cases = [case for case in tests["tests"] if "tinysns_" in str(case) and "tinysns_cluster" not in str(case)]
+    fired = {check["alertname"] for case in cases for check in case["alert_rule_test"] if check["exp_alerts"]}
+    assert fired == set(re.findall(r"- alert: (\w+)", (MONITORING / "alerts.yml").read_text())), "add a case"
+    tests["rule_files"] = [str(MONITORING / "alerts.yml")]
+    tests["tests"] = [among_other_clusters(case, label) for case in cases]
+    (tmp_path / "tests.yml").write_text(yaml.safe_dump(tests))
+    subprocess.run([PROGRAMS / "promtool", "test", "rules", tmp_path / "tests.yml"], check=True)
 
 
 def logs(service: LocalCluster, *arguments: str) -> "subprocess.CompletedProcess[str]":

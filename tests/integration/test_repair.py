@@ -123,9 +123,10 @@ async def sns(service: LocalCluster, host: str, *words: object) -> "subprocess.C
 
 
 async def metrics_of(service: LocalCluster, host: str, process: str = "master") -> str:
+    """Return them without the label that they all have."""
     url = f"http://{service.hosts[host].metrics[process]}/metrics"
     with await asyncio.to_thread(urlopen, url) as response:
-        return response.read().decode()
+        return re.sub(r'\{tinysns_cluster="[^"]*"\}', "", response.read().decode())
 
 
 def take_alarms(service: LocalCluster) -> set[str]:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -100,7 +101,7 @@ def test_every_setting_is_used_everywhere_with_any_umask(lab: Lab, three: str) -
         lambda: lab.run("ssh", "h2", "sns-sql 'SELECT name FROM users'").count("deployed\n") == 1,
         lambda: "the database of h2 has the user",
     )
-    assert "tinysns_master_serving 1.0" in lab.run("ssh", "h3", f"python3 -c '{METRICS}'")
+    assert re.search(r"tinysns_master_serving\{.*\} 1.0", lab.run("ssh", "h3", f"python3 -c '{METRICS}'"))
     again = deploy(three, "--diff")
     assert (again.status, again.changed) == (0, {}), again.output
 

@@ -19,6 +19,8 @@ from tests.direct import urlopen
 from tinysns.local.ports import free_ports
 from tinysns.runtime import metrics, scrapes
 
+ROUTERS = ("192.0.2.1:3010", "192.0.2.2:3010")
+
 
 async def test_one_thread_answers_despite_many_idle_connections(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(scrapes, "_READ_SECONDS", 60.0)
@@ -32,7 +34,7 @@ async def test_one_thread_answers_despite_many_idle_connections(monkeypatch: pyt
 
     address = f"127.0.0.1:{free_ports(1)[0]}"
     before = {*threading.enumerate()}
-    scrapes.serve(address, read)
+    scrapes.serve(address, ROUTERS, read)
     host, _, port = address.partition(":")
     silent = [socket.create_connection((host, int(port))) for _ in range(3)]
     for connection in silent[1:]:
@@ -43,7 +45,7 @@ async def test_one_thread_answers_despite_many_idle_connections(monkeypatch: pyt
             return str(answer.read().decode())
 
     # One thread serves the port, and the other one runs `scrape`.
-    assert "\ntinysns_threads 2.0\n" in await asyncio.to_thread(scrape)
+    assert '\ntinysns_threads{tinysns_cluster="192.0.2.1:3010"} 2.0\n' in await asyncio.to_thread(scrape)
     silent[0].close()
 
 
@@ -63,7 +65,7 @@ async def test_an_early_disconnect_leaves_no_traceback(
     monkeypatch.setattr(scrapes._Scrape, "handle", handle_after_the_first_bytes)
     monkeypatch.setattr(scrapes._Scrape, "timeout", 60.0)
     address = f"127.0.0.1:{free_ports(1)[0]}"
-    scrapes.serve(address, read)
+    scrapes.serve(address, ROUTERS, read)
     host, _, port = address.partition(":")
     for _ in range(5):
         connection = socket.create_connection((host, int(port)))
@@ -91,7 +93,7 @@ async def test_while_the_event_loop_hangs_prometheus_gets_the_figures_of_the_pro
 
     monkeypatch.setattr(scrapes, "_READ_SECONDS", 0.01)
     address = f"127.0.0.1:{free_ports(1)[0]}"
-    scrapes.serve(address, read)
+    scrapes.serve(address, ROUTERS, read)
 
     def scrape() -> str:
         with urlopen(f"http://{address}/metrics", timeout=60) as answer:

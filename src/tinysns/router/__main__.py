@@ -24,7 +24,7 @@ def _serve(config: Path) -> int:
             if settings.metrics:
                 from tinysns.runtime import scrapes  # imported here because it takes 15 ms
 
-                scrapes.serve(settings.metrics, server.figures)
+                scrapes.serve(settings.metrics, settings.routers, server.figures)
             failed_starts.started("router")
             await process.stopping.wait()
             systemd.notify("STOPPING=1")

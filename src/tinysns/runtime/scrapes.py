@@ -2,6 +2,9 @@
 
 The values are read on the event loop. If that does not answer in time, the response holds only the metrics of the
 process itself (process_*).
+
+Every sample has the label `tinysns_cluster`, by which the alerts and the dashboard tell clusters apart. Its value is
+the router's address, because all processes know it from their start on, and so does the operator.
 """
 
 import asyncio
@@ -9,7 +12,7 @@ import logging
 import math
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate
 from socketserver import TCPServer
 from wsgiref.simple_server import WSGIRequestHandler, WSGIServer
@@ -29,14 +32,13 @@ _READ_SECONDS = 2.0  # Prometheus waits for one scrape interval at most, 5 s by 
 _SILENT_SECONDS = 1.0  # a connection without a request is closed after this, because others wait
 
 
-def serve(address: str, read: Read) -> None:
+def serve(address: str, routers: Sequence[str], read: Read) -> None:
     """Serve metrics at `address`, such as "127.0.0.1:3021", until the process ends.
 
-    If the port cannot be used, log an error and go on without metrics.
+    `routers`: as in the settings. If the port cannot be used, log an error and go on without metrics.
     """
     registry = CollectorRegistry()
-    ProcessCollector(registry=registry)
-    registry.register(_Collector(asyncio.get_running_loop(), read))
+    registry.register(_Collector(asyncio.get_running_loop(), routers[0], read))
     host, _, port = address.rpartition(":")
     try:
         server = _MetricsServer((host, int(port)), _Scrape)
@@ -74,10 +76,17 @@ class _Scrape(WSGIRequestHandler):
 class _Collector:
     """Provides the values for each request."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, read: Read) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, cluster: str, read: Read) -> None:
         self._loop, self._read = loop, read
+        self._labels = {"tinysns_cluster": cluster}
+        self._process = ProcessCollector(registry=None)
 
     def collect(self) -> Iterator[Metric]:
+        for family in (*self._process.collect(), *self._of_event_loop()):
+            family.samples = [sample._replace(labels=sample.labels | self._labels) for sample in family.samples]
+            yield family
+
+    def _of_event_loop(self) -> Iterator[Metric]:
         async def read() -> list[Metric]:
             return [*map(_family, self._read())]  # on the event loop, so that the counts agree with each other
 
