@@ -13,7 +13,8 @@ import pytest
 
 from tests.cli.conftest import Sns
 from tests.client.double import NOWHERE
-from tinysns.cli import client_config, running
+from tests.namespaces import unshare
+from tinysns.cli import client_config, running, status_table
 from tinysns.cli.causes import of_data_folder
 from tinysns.cli.units import Unit, read_unit
 from tinysns.cli.why import Known, crashes_in_journal, disk, lines
@@ -241,6 +242,51 @@ def test_a_host_that_is_cut_off_does_not_claim_to_know_the_leader() -> None:
     assert found["cause"].startswith("the leader is unknown")
     assert found["cause"].endswith(NO_CONTACT.sentence)
     assert "start h1, h3, or repair the network and the firewall" in found["next"]
+
+
+NETWORK = """ip link set lo up; ip link add spare type veth; ip address add 198.51.100.1/24 dev spare
+ip link add card type veth peer name switch; ip address add 192.0.2.2/24 dev card; ip link set card up
+ip link set switch up"""
+
+
+@pytest.mark.root
+@pytest.mark.parametrize(
+    ("fault", "file", "code"),
+    [
+        ("true", "h1/slave.toml", None),
+        ("ip link set card down", "h1/slave.toml", Code.INTERFACE_DOWN),
+        ("ip link set card down", "router.toml", Code.INTERFACE_DOWN),
+        ("ip link set switch down", "h1/slave.toml", Code.NO_CARRIER),
+    ],
+)
+def test_why_and_status_name_only_the_interface_of_the_service_address(
+    fault: str, file: str, code: Code | None, tmp_path: Path
+) -> None:
+    host = LocalHost("h1", 1, True, {}, *["192.0.2.2:1"] * 8)
+    files = settings_files(tmp_path, host, [host], {}, ["false"])
+    for name in (file, "h1/master.toml") if file == "h1/slave.toml" else (file,):
+        plain = {key: value for key, value in files[name].items() if key != "tls"}
+        (tmp_path / Path(name).name).write_text(to_toml(plain))
+    (tmp_path / "client.toml").write_text(to_toml({"routers": ["192.0.2.2:1"], "place": "deployed"}))
+    script = f'{NETWORK}; {fault}; "$0" -m tinysns.cli why --json; "$0" -m tinysns.cli status'
+    command = (*unshare("--net"), f"SNS_CONFIG={tmp_path}/client.toml", "sh", "-ec", script, sys.executable)
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 3, done.stderr
+    first = dict(reversed(json.loads(done.stdout)))
+    for text in (first["cause"], done.stderr):
+        assert re.findall(r"interface (\w+)", text) == (["card"] if code else [])
+    assert code in (None, first["code"])
+
+
+def test_a_host_whose_interface_is_down_blames_no_other_host(monkeypatch: pytest.MonkeyPatch) -> None:
+    down = Problem(Code.INTERFACE_DOWN, "eth1 is down", {"interface": "eth1"})
+    others = [MasterState("a:1", "no answer in time", "h1"), MasterState("c:1", "no answer in time", "h3")]
+    host = known(master=MasterState("b:1", name="h2", cause=NO_CONTACT), other_masters=others, of_interface=down)
+    assert [text for key, text in lines(host) if key == "next"] == ["run `sudo ip link set eth1 up`"]
+    monkeypatch.setattr(status_table, "of_own_interface", lambda _: down)
+    cluster = replace(host.cluster, slaves=(host.slave, SlaveState("a:2", "silent"), SlaveState("c:2", "silent")))
+    _, line = status_table.problem_lines(cluster, Place.DEPLOYED).splitlines()
+    assert "ip link set eth1 up" in line
 
 
 @pytest.mark.parametrize("log", [(), (Entry(NOW, "slave", 1, "INFO", "started a master, pid 2"),)])

@@ -12,7 +12,7 @@ from tinysns.domain.problems import Code
 RECOVERY_SECONDS = 2 * OPERATOR_BACK_OFF_SECONDS[-1]  # the longest back-off, and a start on a busy machine
 
 _BY_ITSELF = "; then it recovers by itself"
-_SHOWS = re.compile(r"(sudo )?(dmesg|du|findmnt|ip|nft list|ss|systemctl cat)\b")
+_SHOWS = re.compile(r"(sudo )?(dmesg|du|findmnt|ip(?! link set)|nft list|ss|systemctl cat)\b")
 
 
 @dataclass(frozen=True)

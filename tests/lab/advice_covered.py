@@ -46,4 +46,5 @@ COVERED: dict[Code, str] = {
     Code.UNIT_ENDED: f"{_WHY}::test_a_unit_without_its_user_pauses_shows_the_evidence_and_recovers",
     Code.THREAD_LIMIT: _BY_COMMANDS,
     Code.PORT_BLOCKED: _BY_COMMANDS,
+    Code.INTERFACE_DOWN: _BY_COMMANDS,
 }

@@ -81,6 +81,7 @@ DAMAGES = {
         by_hand=NO_WALL,
         restarts=False,
     ),
+    "interface": Damage(Code.INTERFACE_DOWN, "eth1 .* is down", "ip link set eth1 down", restarts=False),
     "disabled": Damage(
         Code.UNIT_STOPPED,
         "the slave is stopped and disabled",
@@ -251,6 +252,6 @@ def test_a_playbook_stops_the_master_of_a_unit_that_can_run_no_command(deployed:
     with deployed.changed(HOST, rename("tinysns", "aside"), f"{rename('aside', 'tinysns')}; {START}"):
         deployed.kill_unit(HOST, SLAVE)
         wait_for(HOST, f"systemctl show -P SubState {SLAVE}", "auto-restart")
-        deployed.as_root(HOST, "pgrep -x tinysns-master")
+        deployed.as_root(HOST, STOP, "sleep 1", "pgrep -x tinysns-master")  # systemd runs no command in its pause
         play("playbooks/stop.yml", "--limit", HOST).succeeded()
         wait_for(HOST, "pgrep -cx tinysns-master", r"\A0")

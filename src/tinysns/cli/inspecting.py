@@ -18,14 +18,13 @@ _LABELS = {"leads": "leader", "matters": "warnings"}  # by the keys of `sns why 
 def status(watch: bool, as_json: bool, routers: tuple[str, ...]) -> None:
     """Show all processes, the leader, and each problem with its next step. Exit with 3 on any problem."""
     from tinysns.cli import status_table
-    from tinysns.operators.status import cluster_status
 
     if watch and as_json:
         raise click.UsageError("--watch and --json cannot be combined")
 
     async def work() -> None:
         endpoints = client_config.endpoints(routers)
-        found = await cluster_status(*endpoints)
+        found = await status_table.query(endpoints)
         place = status_table.place_of(found, endpoints)
         status_table.show(found, place, as_json)
         if found.problems():

@@ -23,6 +23,7 @@ import click
 
 from tinysns.cli import causes, from_outside
 from tinysns.cli.client_config import host_settings
+from tinysns.cli.interfaces import of_own_interface
 from tinysns.cli.status_table import duration
 from tinysns.cli.units import RUN, Unit, evidence, output_of, read_unit
 from tinysns.domain import events
@@ -62,6 +63,7 @@ class Known:
     at: float  # wall clock, for display
     crashes: Sequence[tuple[float, Ended]] = ()  # from the journal, with their times, newest first
     of_host: Sequence[Problem] = ()  # problems of its address and its disk
+    of_interface: Problem | None = None
     slave_unit: Unit = _STARTED_SLAVE
     router_unit: Unit | None = None  # None: the router runs on another host
     has_backup_router: bool = False
@@ -105,7 +107,9 @@ def _explain(config: Path) -> list[tuple[str, str]]:
             address, ca = router.tls_routers[router.routers.index(address)], router.tls.ca
         silent = asyncio.run(router_state(address, ca)).unreachable
         unit = _router_unit()
-        found = [*_of_silent_unit(unit, silent)] if silent else asyncio.run(from_outside.check(router))
+        found = [cut] if (cut := of_own_interface(config)) else []
+        found += _of_silent_unit(unit, silent) if silent else ()
+        found = found or asyncio.run(from_outside.check(router))
         return [*diagnosis(found, Place.DEPLOYED, unit), *codes(found)]
     return list(lines(look(config)))
 
@@ -147,6 +151,7 @@ def look(config: Path) -> Known:
         at=time.time(),
         crashes=crashes_in_journal() if is_deployed else (),
         of_host=of_host,
+        of_interface=of_own_interface(config),
         slave_unit=slave_unit,
         router_unit=_router_unit() if is_deployed and (config / "router.toml").exists() else None,
         has_backup_router=slave.backup_router is not None,
@@ -223,10 +228,12 @@ def lines(known: Known) -> Iterator[tuple[str, str]]:
 
 
 def _causes(known: Known) -> Iterator[Problem]:
-    """Yield the problems of this host, without those that only follow from a removal, a missing address or slave."""
+    """Yield the problems of this host, without those that only follow from a removal, its network or its slave."""
     if removal := list(causes.of_removal(known.master, known.other_masters)):
         yield from removal
         return
+    if known.of_interface:
+        yield known.of_interface
     yield from known.of_host
     yield from known.from_outside
     if known.slave.unreachable == _NOT_ASKED:
@@ -236,7 +243,8 @@ def _causes(known: Known) -> Iterator[Problem]:
     elif known.master.unreachable:
         yield from causes.of_task_limit(known.slave_unit)
         yield causes.of_silent_master(known.master, known.slave, known.log)
-    yield from causes.of_master(known.master, known.cluster)
+    if not known.of_interface:
+        yield from causes.of_master(known.master, known.cluster)
     if known.router.unreachable and known.router_unit is not None:
         yield from _of_silent_unit(known.router_unit, known.router.unreachable)
     elif known.router.unreachable and known.has_backup_router and not known.slave.unreachable:
