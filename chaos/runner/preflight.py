@@ -10,7 +10,7 @@ from chaos.hosts.inventory import ANY, Inventory
 from chaos.hosts.remotes import Remotes
 from chaos.hosts.status import ClusterView, look
 from chaos.records.kinds import Target, fault_name
-from chaos.records.plan import KILLS, Plan
+from chaos.records.plan import KILLS, Plan, unknown_key
 from chaos.waiting import NotYet, retry
 from tinysns.operators.states import MasterState, RouterState, SlaveState
 
@@ -76,7 +76,9 @@ def split_by_support(remotes: Remotes, wanted: Sequence[Name]) -> tuple[tuple[Na
 
 
 def check_plan(remotes: Remotes, plan: Plan) -> None:
-    """Raise CannotRun unless all faults of the plan are known, and the hosts support them."""
+    """Raise CannotRun unless all faults of the plan and of its budgets are known, and the hosts support them."""
+    if problem := unknown_key(plan.budgets_ms, {kind for kind, _ in FAULTS}, "budgets_ms in the plan"):
+        raise CannotRun(f"{problem}; see `sns-chaos faults`")
     names = [(step.kind, step.target) for step in plan.steps]
     unknown = [fault_name(*name) for name in names if name not in FAULTS]
     if unknown:

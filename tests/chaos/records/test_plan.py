@@ -2,6 +2,7 @@
 
 import json
 from collections import Counter
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -11,8 +12,9 @@ from chaos.cli import cli
 from chaos.errors import CannotRun
 from chaos.records.plan import make_plan, make_rounds, read_plan
 from chaos.records.record import read_record
-from chaos.runner.preflight import read_budgets, read_faults
+from chaos.runner.preflight import check_plan, read_budgets, read_faults
 from tests.chaos.factories import append
+from tests.chaos.fake_hosts import FakeHosts
 
 
 def test_the_same_seed_makes_the_same_plan() -> None:
@@ -61,6 +63,17 @@ def test_an_invalid_plan_is_refused_in_one_sentence(tmp_path: Path, content: str
     (tmp_path / "plan.json").write_text(content)
     with pytest.raises(CannotRun, match="is not a plan"):
         read_plan(tmp_path / "plan.json")
+
+
+@pytest.mark.parametrize(
+    ("valid", "typo"), [("budgets_ms", "budget_ms"), ("seed", "Seed"), ("lasts", "last"), ("kill", "kil")]
+)
+@pytest.mark.parametrize("file", ["{}", '{{"verdict": "pass", "plan": {}}}'], ids=["plan", "report"])
+def test_an_unknown_key_is_named_with_the_nearest_valid_one(tmp_path: Path, file: str, valid: str, typo: str) -> None:
+    plan = replace(make_plan(5, 2, 2), budgets_ms={"kill": 200}).to_json()
+    (tmp_path / "plan.json").write_text(file.format(f'"{typo}":'.join(plan.rsplit(f'"{valid}":', 1))))
+    with pytest.raises(CannotRun, match=f"'{typo}'.*'{valid}'"):
+        check_plan(FakeHosts(), read_plan(tmp_path / "plan.json"))
 
 
 @pytest.mark.parametrize(
