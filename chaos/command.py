@@ -4,6 +4,7 @@ import contextlib
 import os
 import signal
 import sys
+import traceback
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,7 @@ from rich.console import Console
 from chaos.errors import CannotRun, cannot_write
 from chaos.hosts.default_inventory import LAB_INVENTORY
 from chaos.hosts.remotes import RemoteError
+from chaos.records.text import readable
 from tinysns.client import SnsError
 from tinysns.runtime import stdio
 from tinysns.runtime.errors import CannotStart
@@ -61,13 +63,32 @@ class ReportConsole(Console):
 
     def print(self, *objects: Any, **options: Any) -> None:
         try:
-            super().print(*objects, **options)
+            super().print(*(readable(one) if isinstance(one, str) else one for one in objects), **options)
         except OSError as e:
             raise cannot_write("the standard output", e) from e
 
     def on_broken_pipe(self) -> None:
         self.quiet = True
         stdio.discard_output()
+
+
+def problem_of(error: BaseException, traceback_file: Path | None = None) -> str:
+    """Return the sentence for an error that ends a command. For a bug, also try to write its traceback to the file."""
+    match error:
+        case click.Abort() | KeyboardInterrupt():
+            return "the command was interrupted"
+        case click.ClickException():
+            return error.format_message()
+        case CannotRun() | CannotStart() | RemoteError() | SnsError():
+            return str(error)
+    attachment = ""
+    if traceback_file:
+        with contextlib.suppress(OSError):
+            traceback_file.write_text(readable("".join(traceback.format_exception(error))), encoding="utf-8")
+            attachment = f" with {traceback_file}"
+    if isinstance(error, OSError):
+        return f"system error: {error}"
+    return f"unexpected error, please report it{attachment}: {error!r}"
 
 
 def run_cli(name: str, command: click.Command) -> None:
@@ -92,14 +113,8 @@ def run_cli(name: str, command: click.Command) -> None:
     except click.ClickException as e:
         e.show()
         sys.exit(COULD_NOT_RUN)
-    except (click.Abort, KeyboardInterrupt):
-        problem = "interrupted"
-    except (CannotRun, CannotStart, RemoteError, SnsError) as e:
-        problem = str(e)
-    except OSError as e:
-        problem = f"system error: {e}"
-    except Exception as e:
-        problem = f"unexpected error, please report it: {e!r}"
+    except (Exception, KeyboardInterrupt) as e:
+        problem = readable(problem_of(e))
     for stream, text in ((sys.stdout, ""), (sys.stderr, f"{name}: {problem}\n")):
         try:
             print(text, end="", file=stream, flush=True)

@@ -141,10 +141,18 @@ def _measure(name: str, inventory: Path) -> list[Path]:
     status = _run(part.command, inventory)
     if status not in (0, EXIT[Word.NO_VERDICT]):  # without a verdict, the downtimes are still valid
         remedy = "; if the lab has no healthy service, run `make deploy`" if part.needs_lab else ""
-        if part.result.exists() and part.result.stat().st_mtime > began:
+        if _has_new_results(part.result, began):
             remedy = f"; to use what it has finished, pass --{name} {keep(name, part.files, stamp)}"
         raise CannotRun(f"`{part.target}` ended with exit status {status}, see its output above{remedy}")
     return [keep(name, part.files, stamp)]
+
+
+def _has_new_results(file: Path, since: float) -> bool:
+    """A chaos run that could not start also writes a report, which must not replace the kept measurement."""
+    try:
+        return file.stat().st_mtime > since and msgspec.json.decode(file.read_bytes(), type=dict).get("faults") != []
+    except (OSError, msgspec.DecodeError):
+        return False
 
 
 def _write(name: str, paths: Sequence[Path]) -> None:

@@ -50,7 +50,7 @@ def coverage_gaps(
 def _faults(plan: Plan, record: RunRecord) -> Iterator[str]:
     for fault in record.faults:
         if not fault.asked_ns:
-            yield f"window {fault.window}: {fault.label} was not injected: {fault.problem}"
+            yield f"window {fault.window}: {fault.name} was not injected: {fault.problem}"
     seen = {fault.window for fault in record.faults}
     missing = [n for n in range(1, len(plan.steps) + 1) if n not in seen]
     if missing:
@@ -59,8 +59,7 @@ def _faults(plan: Plan, record: RunRecord) -> Iterator[str]:
         yield "the plan has no faults"
     for fault in record.faults:
         if fault.asked_ns and not fault.recovered_ns and not fault.problem:
-            target = f"the {fault.target} on {fault.host}"
-            yield f"window {fault.window}: the run ended before {target} had recovered"
+            yield f"window {fault.window}, {fault.name}: the run ended before the cluster had recovered"
 
 
 def _idle_windows(

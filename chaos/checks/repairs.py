@@ -16,7 +16,7 @@ def unrepaired(record: RunRecord) -> tuple[str, ...]:
     """Return a sentence for each target that has recovered without a repair."""
     causes = [cause_of(record, end) for end in record.ends if end.repairs]
     return tuple(
-        f"window {fault.window}, {fault.label} on {fault.host}: the master came back without a repair"
+        f"window {fault.window}, {fault.name}: the master came back without a repair"
         for fault in _corruptions(record)
         if fault.recovered_ns and fault not in causes
     )

@@ -118,7 +118,7 @@ def _wrong_posts(delivered: Delivered, course: CoursePosts) -> list[str]:
 
 def _not_recovered(record: RunRecord) -> list[str]:
     return [
-        f"window {fault.window}, {fault.label} on {fault.host}: {fault.problem}"
+        f"window {fault.window}, {fault.name}: {fault.problem}"
         for fault in record.faults
         if fault.asked_ns and fault.problem
     ]

@@ -61,7 +61,7 @@ def _hosts(remotes: Remotes, victim: Victim) -> list[InventoryHost]:
 def _switch(host: str, command: str) -> str:
     """Run the command, and return its output. Raises RemoteError."""
     try:
-        done = subprocess.run(shlex.split(command), capture_output=True, text=True, timeout=_SWITCH_SECONDS)
+        done = subprocess.run(shlex.split(command), capture_output=True, errors="replace", timeout=_SWITCH_SECONDS)
     except (OSError, subprocess.TimeoutExpired) as e:
         raise RemoteError(host, command, -1, str(e)) from e
     if done.returncode:

@@ -19,6 +19,7 @@ from chaos.hosts.ansible_cli import beside_python
 from chaos.hosts.remotes import Remote, Remotes
 from chaos.hosts.status import ClusterView
 from chaos.records.kinds import ProcessIdentity, Target
+from chaos.records.text import readable
 from tinysns.domain import pace
 from tinysns.local import keeper
 
@@ -146,14 +147,15 @@ class Rolling(BaseFault):
                     env=os.environ | variables,
                     stdin=subprocess.DEVNULL,
                     capture_output=True,
-                    text=True,
+                    errors="replace",
                     timeout=_ROLL_SECONDS,
                 )
         except subprocess.TimeoutExpired as e:
             raise Unfinished(f"{_PLAYBOOK} did not end within {_ROLL_SECONDS:g} s") from e
         if done.returncode:
-            errors = [line for line in f"{done.stdout}\n{done.stderr}".splitlines() if "[ERROR]" in line]
-            errors = errors or re.findall(r"^fatal: .*(?:\n .*)*", done.stdout, re.MULTILINE)  # before Ansible 2.19
+            output = readable(done.stdout)  # colours would hide the start of a line
+            errors = [line for line in f"{output}\n{done.stderr}".splitlines() if "[ERROR]" in line]
+            errors = errors or re.findall(r"^fatal: .*(?:\n .*)*", output, re.MULTILINE)  # before Ansible 2.19
             raise Unfinished(f"{_PLAYBOOK} failed: {errors[-1] if errors else done.stderr.strip()}")
         return Injection(asked_ns, time.monotonic_ns(), f"{clock:.9f}", f"ran {_PLAYBOOK}")
 

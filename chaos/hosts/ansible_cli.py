@@ -56,7 +56,12 @@ def query(program: str, *arguments: str, variables: Mapping[str, str] = {}) -> "
     command, environment = (beside_python(program), *arguments), {**os.environ, **_ONLY_TO_RUNNER, **variables}
     try:
         return subprocess.run(
-            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_QUERY_SECONDS, env=environment
+            command,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            errors="replace",
+            timeout=_QUERY_SECONDS,
+            env=environment,
         )
     except OSError as e:
         raise CannotRun(f"cannot execute {command[0]}: {e.strerror}; `make setup` installs it") from e

@@ -92,7 +92,9 @@ def find_settings(host: InventoryHost) -> SshSettings:
     """Return the SSH settings of a host. Raises CannotRun if `ssh -G` fails."""
     command = ssh_command(host, "-G")
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=_ASK_SECONDS, stdin=subprocess.DEVNULL)
+        done = subprocess.run(
+            command, capture_output=True, errors="replace", timeout=_ASK_SECONDS, stdin=subprocess.DEVNULL
+        )
     except (OSError, subprocess.TimeoutExpired) as e:
         raise CannotRun(f"`{shlex.join(command)}` failed: {e}") from e
     if done.returncode:

@@ -35,7 +35,7 @@ class NetGap:
 
     @property
     def place(self) -> str:
-        return f"window {self.fault.window}, {self.fault.label}"
+        return f"window {self.fault.window}, {self.fault.name}"
 
 
 @dataclass(frozen=True, slots=True)

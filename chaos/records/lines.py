@@ -56,9 +56,10 @@ class Recorder:
         except OSError as e:
             raise cannot_write(path, e) from e
 
-    def write(self, event: str, **fields: Field) -> None:
-        """Write an event with the current time. A failure leaves no part of it, which would damage the next line."""
-        line = {"t": time.monotonic_ns(), "e": event, **fields}
+    def write(self, event: str, **fields: Field) -> int:
+        """Write an event, and return its time. A failure leaves no part of it, which would corrupt the next line."""
+        at_ns = time.monotonic_ns()
+        line = {"t": at_ns, "e": event, **fields}
         data = json.dumps(line, separators=(",", ":")).encode() + b"\n"
         written = 0
         try:
@@ -68,6 +69,7 @@ class Recorder:
             with contextlib.suppress(OSError):
                 self._file.truncate(self._path.stat().st_size - written)
             raise cannot_write(self._path, e) from e
+        return at_ns
 
     def close(self) -> None:
         self._file.close()
@@ -90,7 +92,12 @@ class Tail:
                 if not text.endswith(b"\n"):
                     return
                 self._read_bytes += len(text)
-                yield decode(text.replace(b'"trouble"', b'"problem"'))  # release 0.1.0 writes the first name
+                current = text.replace(b'"trouble"', b'"problem"')  # release 0.1.0 writes the first name
+                try:
+                    line = decode(current)
+                except msgspec.DecodeError:  # it rejects the lone surrogates that `json` writes
+                    line = msgspec.convert(json.loads(current), kind)
+                yield line
 
 
 class EventFile:

@@ -62,7 +62,15 @@ class FaultRecord:
 
     @property
     def label(self) -> str:
+        """The name of its row in the tables, which all faults of this kind and target share."""
         return fault_name(self.kind, self.target)
+
+    @property
+    def name(self) -> str:
+        """The name in every message and report, such as "split of leader on h1 and h2"."""
+        *others, last = self.hosts
+        hosts = f"{', '.join(others)} and {last}" if others else last
+        return f"{self.label} on {hosts}" if hosts else self.label
 
     @property
     def hosts(self) -> tuple[str, ...]:

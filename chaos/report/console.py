@@ -1,6 +1,5 @@
 """Prints the report on a terminal: the checks and budgets, one table, and the verdict."""
 
-import textwrap
 from collections.abc import Iterator, Sequence
 
 import rich.box
@@ -13,6 +12,7 @@ from chaos.checks.verdict import Word
 from chaos.measures.budgets import BudgetResult
 from chaos.measures.waits import Client
 from chaos.records.counts import counted
+from chaos.records.text import readable
 from chaos.report.contents import Run
 from chaos.report.guarantees import Check, checks
 from chaos.report.summary import summary
@@ -29,23 +29,31 @@ def show(console: Console, run: Run) -> None:
         console.print(_check(check), soft_wrap=True)
     for budget in (one for one in run.verdict.budgets if one.limit_ms):
         style = "red" if budget.result is BudgetResult.EXCEEDED else ""
-        console.print(Text(f"{budget.result}  {budget_line(budget)}", style=style), soft_wrap=True)
+        console.print(_text(f"{budget.result}  {budget_line(budget)}", style=style), soft_wrap=True)
     if (table := _table(run)).row_count:
         console.print()
         console.print(table)
     for note in _notes(run):
-        console.print(Text(note), soft_wrap=True)
+        console.print(_text(note), soft_wrap=True)
     console.print()
     for line in _verdict(run):
         console.print(line, soft_wrap=True)
 
 
+def _text(text: str, style: str = "") -> Text:
+    return Text(readable(text), style)
+
+
+def _indented(text: str) -> str:
+    return _INDENT + text.replace("\n", f"\n{_INDENT}")
+
+
 def _check(check: Check) -> Text:
     if check.problem:
-        return Text(f"broken  {check.title}:\n{textwrap.indent(check.problem.rstrip(), _INDENT)}", style="red")
+        return _text(f"broken  {check.title}:\n{_indented(check.problem.rstrip())}", style="red")
     if check.looked_at:
-        return Text(f"held  {check.title} ({check.looked_at})")
-    return Text(f"not checked  {check.title} (needs {check.needs})")
+        return _text(f"held  {check.title} ({check.looked_at})")
+    return _text(f"not checked  {check.title} (needs {check.needs})")
 
 
 def _table(run: Run) -> rich.table.Table:
@@ -88,10 +96,10 @@ def _notes(run: Run) -> Iterator[str]:
 
 def _verdict(run: Run) -> Iterator[Text]:
     if run.warning:
-        yield Text(run.warning, style="yellow")
-    yield Text(f"report: {run.folder / 'report.html'}")
+        yield _text(run.warning, style="yellow")
+    yield _text(f"report: {run.folder / 'report.html'}")
     result, *sentences = summary(run)
-    yield Text(result, style=f"bold {_COLOURS.get(run.verdict.word, 'yellow')}")
+    yield _text(result, style=f"bold {_COLOURS.get(run.verdict.word, 'yellow')}")
     for reason in run.verdict.reasons:
-        yield Text(f"  - {textwrap.indent(reason, _INDENT).strip()}")
-    yield from map(Text, sentences)
+        yield _text(f"  - {_indented(reason).strip()}")
+    yield from map(_text, sentences)

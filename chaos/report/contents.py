@@ -11,7 +11,7 @@ chaos/measures/downtime.py defines a wait and the downtime.
 
 from bisect import bisect_right
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
@@ -28,6 +28,7 @@ from chaos.records.history import Histories
 from chaos.records.load import LIGHTEST, RESERVE
 from chaos.records.plan import Plan
 from chaos.records.record import RunRecord
+from chaos.report.faults import FaultEntry
 from chaos.report.leadership import Leadership, leaderships
 from chaos.report.rows import LEADER_KILLS, Row, rows
 
@@ -48,7 +49,10 @@ class Run:
 
     @cached_property
     def verdict(self) -> Verdict:
-        return check_run(self.plan, self.record, self.seen)
+        verdict = check_run(self.plan, self.record, self.seen)
+        if self.record.problems and not self.record.began_ns:  # everything is missing, so only the cause matters
+            return replace(verdict, reasons=self.record.problems)
+        return verdict
 
     @cached_property
     def measured(self) -> list[CheckedFault]:
@@ -75,6 +79,9 @@ class Run:
         """The leaders that were elected during the run, in order of time."""
         elected = (one for one in self.leaderships if one.since_ns > self.record.began_ns)
         return sorted(elected, key=lambda one: one.since_ns)
+
+    def entry(self, checked: CheckedFault) -> FaultEntry:
+        return FaultEntry.of(checked.fault, self.record.began_ns)
 
     def elections_after(self, checked: CheckedFault) -> list[Leadership]:
         """Return the leaders that were elected from a fault until the cluster was healthy."""

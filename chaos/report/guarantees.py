@@ -111,7 +111,10 @@ def _first_of(findings: Sequence[Finding], what: str) -> str:
 
 def _stopped_follower_needs(run: Run) -> str:
     if not run.seen.stopped_followers:
-        return f"a run of {STOPPED_SECONDS:g} s or more"
+        planned_seconds = len(run.plan.steps) * run.plan.window_seconds
+        if not run.record.windows or planned_seconds >= STOPPED_SECONDS:
+            return "a stopped course client, which this run did not start"
+        return f"a plan of {STOPPED_SECONDS:g} s or more, but --windows times --window-seconds is {planned_seconds:g} s"
     if not any(one.opened_ns for one in run.seen.stopped_followers):
         return "a cluster without master_single_login"
     return f"a router without a fault for {STOPPED_SECONDS:g} s"

@@ -19,6 +19,7 @@ from chaos.records.journal import JournalEntry
 from chaos.records.kinds import kind_of
 from chaos.records.record import FaultRecord
 from chaos.records.streams import Slices
+from chaos.records.text import readable
 from chaos.report import tables
 from chaos.report.contents import Run, duration
 from chaos.report.guarantees import checks
@@ -33,7 +34,7 @@ _FIGURE = re.compile(r"(waited |took )?([\d,.]+ m?s)\b")  # bold after one of th
 
 def write_html(run: Run) -> None:
     """Write report.html from the records of the run. The template escapes all text."""
-    svg, values = timeline(run)
+    svg, values = timeline(run) if run.record.began_ns else ("", None)
     parts = render_parts(
         "chaos.report",
         "report.html.j2",
@@ -54,10 +55,10 @@ def write_html(run: Run) -> None:
         faults={fault.label: fault for fault in run.record.faults},
         colours=COLOURS,
         timeline=Markup(svg),
-        values=asdict(values),
+        values=asdict(values) if values else None,
     )
     with (run.folder / "report.html").open("w", encoding="utf-8") as file:
-        file.writelines(parts)
+        file.writelines(map(readable, parts))
 
 
 def _bold_figures(sentence: str) -> Markup:

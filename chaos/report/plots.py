@@ -114,7 +114,8 @@ class _Moments:
 def _faults(figure: Figure, run: Run) -> list[tuple[float, float, str]]:
     """Draw a line at each fault, and a shade until the cluster had recovered. Return both times, and its name."""
     found = run.verdict.faults
-    begins = [run.seconds(checked.fault.at_ns) for checked in found]
+    entries = [run.entry(checked) for checked in found]
+    begins = [entry.at_seconds for entry in entries]
     ends = [run.seconds(checked.end_ns) for checked in found]
     colours = [COLOURS.get(checked.fault.target, _OTHER) for checked in found]
     for axes in figure.axes if found else ():
@@ -124,11 +125,10 @@ def _faults(figure: Figure, run: Run) -> list[tuple[float, float, str]]:
         axes.vlines(begins, 0, 1, colors=colours, linewidth=1, transform=height)
         axes.set_ylim(limits)
     above, angle = figure.axes[0].get_xaxis_transform(), 0 if len(found) <= _MAX_LEVEL_NAMES else 45
-    for checked, at, colour in zip(found, begins, colours, strict=True) if len(found) <= _MAX_NAMES else ():
-        name = f"{checked.fault.label}\non {checked.fault.host}"
+    for entry, at, colour in zip(entries, begins, colours, strict=True) if len(found) <= _MAX_NAMES else ():
+        name = entry.name.replace(" on ", "\non ")
         figure.axes[0].text(at, 1.05, name, transform=above, color=colour, rotation=angle, fontsize=7 if angle else 9)
-    names = (f"{checked.fault.label} on {checked.fault.host}" for checked in found)
-    return [(round(at, 2), round(back, 2), name) for at, back, name in zip(begins, ends, names, strict=True)]
+    return [(entry.at_seconds, round(back, 3), entry.name) for entry, back in zip(entries, ends, strict=True)]
 
 
 def _rate(axes: Axes, posts: Sequence[int], step: float) -> None:
@@ -158,7 +158,7 @@ def _downtimes(axes: Axes, run: Run) -> None:
     """Mark the writers' time of each fault, as the table counts it. Among many faults, label only the longest."""
     measured = (checked for checked in run.verdict.faults if Client.WRITES in checked.cost_ms)
     faults = sorted(measured, key=lambda checked: -checked.cost_ms[Client.WRITES])
-    marks = [(run.seconds(checked.fault.at_ns), checked.cost_ms[Client.WRITES]) for checked in faults]
+    marks = [(run.entry(checked).at_seconds, checked.cost_ms[Client.WRITES]) for checked in faults]
     colours = [COLOURS.get(checked.fault.target, _OTHER) for checked in faults]
     axes.scatter([at for at, _ in marks], [ms for _, ms in marks], s=45, marker="D", color=colours, zorder=3)
     if marks:

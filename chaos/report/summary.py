@@ -48,6 +48,8 @@ def _result(run: Run) -> str:
             return "Failed: the service broke a guarantee."
         case Word.TOO_SLOW:
             return "Too slow: no acknowledged post was lost, but clients waited longer than the budget allows."
+        case Word.NO_VERDICT if not run.record.began_ns:
+            return "No verdict: the run could not start."
         case Word.NO_VERDICT if any(problem.startswith(RUNNER_FAILED) for problem in run.record.problems):
             return f"No verdict: {RUNNER_FAILED}."
         case Word.NO_VERDICT:
@@ -88,7 +90,7 @@ def _never_continued(run: Run) -> Iterator[str]:
     """Name the first kill that is missing from the downtimes of a kind of client."""
     for checked in (one for one in run.measured if one.fault.is_instant):
         if stuck := [NAMES[kind] for kind in PROBED if kind in checked.sham_ms and kind not in checked.downtime_ms]:
-            yield f"After {checked.fault.label} in window {checked.fault.window}, {stuck[0]} never continued."
+            yield f"After {checked.fault.name} in window {checked.fault.window}, {stuck[0]} never continued."
             return
 
 

@@ -4,6 +4,7 @@ The verdict comes later, from the files.
 """
 
 import contextlib
+import itertools
 import shlex
 import subprocess
 import sys
@@ -20,7 +21,7 @@ from chaos.hosts.remotes import Remotes
 from chaos.hosts.status import ClusterView, routing_policy
 from chaos.records.load import Load
 from chaos.records.plan import Plan
-from chaos.records.record import RunRecorder
+from chaos.records.record import RunRecorder, read_record
 from chaos.runner.activity import Activity
 from chaos.runner.baseline import Baseline
 from chaos.runner.capacity import IdleMeter
@@ -50,12 +51,17 @@ class Options:
 
 def new_folder(parent: Path) -> Path:
     """Create an empty run directory, named after the time. Raises CannotRun."""
-    folder = parent / datetime.now().strftime("%Y%m%d-%H%M%S")
+    name = datetime.now().strftime("%Y%m%d-%H%M%S")
+    folder, numbers = parent / name, itertools.count(2)
     try:
-        folder.mkdir(parents=True)
+        parent.mkdir(parents=True, exist_ok=True)
+        while True:
+            with contextlib.suppress(FileExistsError):  # another run began in this second
+                folder.mkdir()
+                return folder
+            folder = parent / f"{name}-{next(numbers)}"
     except OSError as e:
         raise CannotRun(f"cannot make the run directory {folder}: {e.strerror}; choose another --output") from e
-    return folder
 
 
 def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgress) -> None:
@@ -65,24 +71,23 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
     """
     plan, inventory = options.plan, remotes.inventory
     with contextlib.ExitStack() as stack:
-        cluster = check_healthy(inventory, HEALTHY_SECONDS)
-        name = f"chaos-{folder.name}"
         masters = [host.master for host in inventory.masters]
         recorder = stack.enter_context(_recording(folder))
+        (folder / "plan.json").write_text(plan.to_json() + "\n")
+        cluster = check_healthy(inventory, HEALTHY_SECONDS)
         baseline = stack.enter_context(Baseline())
         load = replace(options.load, probe=True)
-        traffic = stack.enter_context(Traffic(folder, name, inventory.router_addresses, load, masters=masters))
+        traffic = stack.enter_context(Traffic(folder, _name(folder), inventory.router_addresses, load, masters=masters))
         observer = Observer(recorder)
-        _write_start(recorder, inventory, cluster, name)
+        _write_start(recorder, inventory, cluster, folder)
         for sentence in options.left_out:
             recorder.write("left out", sentence=sentence)
-        (folder / "plan.json").write_text(plan.to_json() + "\n")
         on_progress(f"clients: {options.load}; records in {folder}")
         traffic.prepare()
         cursors = read_cursors(remotes)
         for client in traffic.clients:
             recorder.write("client", name=client)
-        recorder.write("traffic")
+        traffic_ns = recorder.write("traffic")
         observer.see(cluster)
         traffic.start()
         began_ns = time.monotonic_ns()
@@ -99,6 +104,7 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
             activity=activity,
             traffic=traffic,
             on_progress=on_progress,
+            began_ns=traffic_ns,
             watch=Watch(lambda: (*traffic.clients.values(), *baseline.helpers)),
         )
         windows = (new_window(number, step) for number, step in enumerate(plan.steps, 1))
@@ -112,6 +118,16 @@ def run(remotes: Remotes, options: Options, folder: Path, on_progress: OnProgres
         finish(inventory, traffic, recorder, observer, on_progress)
         for problem in fetch_journals(remotes, began_ns, cursors, folder):
             on_progress(problem)
+
+
+def record_problem(folder: Path, problem: str) -> None:
+    """Record why a run could not start or finish, so that it cannot pass. Raises CannotWrite."""
+    record = read_record(folder)
+    with contextlib.closing(RunRecorder(folder)) as recorder:
+        if not record.started:
+            recorder.write("started", **_identity(folder))
+        if problem not in record.problems:
+            recorder.write("problem", sentence=problem)
 
 
 @contextlib.contextmanager
@@ -148,12 +164,11 @@ def _run_windows(windows: Iterable[FaultWindow], early_stop: EarlyStop, suspensi
     return ""
 
 
-def _write_start(recorder: RunRecorder, inventory: Inventory, cluster: ClusterView, name: str) -> None:
+def _write_start(recorder: RunRecorder, inventory: Inventory, cluster: ClusterView, folder: Path) -> None:
     leader = cluster.serving_leader
     recorder.write(
         "started",
-        run=name,
-        started=datetime.now().astimezone().isoformat(timespec="seconds"),
+        **_identity(folder),
         inventory=str(inventory.path),
         access=shlex.join(inventory.options),
         local=inventory.is_playground,
@@ -163,8 +178,16 @@ def _write_start(recorder: RunRecorder, inventory: Inventory, cluster: ClusterVi
         policy=complete(routing_policy(inventory)),
         revision=revision(),
         release=leader.release if leader else "",
-        command=shlex.join(("sns-chaos", *sys.argv[1:])),
     )
+
+
+def _name(folder: Path) -> str:
+    return f"chaos-{folder.name}"
+
+
+def _identity(folder: Path) -> dict[str, str]:
+    started = datetime.now().astimezone().isoformat(timespec="seconds")
+    return {"run": _name(folder), "started": started, "command": shlex.join(("sns-chaos", *sys.argv[1:]))}
 
 
 def revision() -> str:

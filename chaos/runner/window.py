@@ -19,6 +19,7 @@ from chaos.hosts.remotes import RemoteError, Remotes
 from chaos.hosts.status import ClusterView, look
 from chaos.records.plan import Plan, Step
 from chaos.records.record import FaultRecord, RunRecorder
+from chaos.report.faults import FaultEntry
 from chaos.runner.activity import Activity
 from chaos.runner.baseline import KILL_SECONDS, Baseline
 from chaos.runner.observer import Observer
@@ -52,6 +53,7 @@ class FaultWindow:
     traffic: Traffic
     on_progress: Callable[[str], None]
     watch: Watch = field(default_factory=Watch)
+    began_ns: int = 0  # second 0 of the report
     _attempt: FaultRecord = field(init=False)  # the record of this window if its injection fails
 
     def __post_init__(self) -> None:
@@ -240,16 +242,16 @@ class FaultWindow:
         return "; ".join(f"the master {m.name} stays aside: {m.problem}" for m in aside)
 
     def _line(self, fault: FaultRecord) -> str:
-        where = f"window {self.number} of {len(self.plan.steps)}: {fault.label}"
+        where = f"window {self.number} of {len(self.plan.steps)}"
         if not fault.asked_ns:
-            return f"{where} was not injected: {fault.problem}"
-        where += f" on {' and '.join(fault.hosts)}"
+            return f"{where}: {fault.name} was not injected: {fault.problem}"
+        entry = FaultEntry.of(fault, self.began_ns)
         if fault.problem:
-            return f"{where}, {fault.problem}"
-        seconds = (fault.recovered_ns - (fault.healed_ns or fault.done_ns)) / 1e9
-        pids = f"pid {fault.before.pid} -> {fault.after.pid}, " if fault.after.pid != fault.before.pid else ""
-        last = f" (last problem: {fault.waited_for})" if seconds > _LONG_SECONDS else ""
-        return f"{where}, {pids}healthy after {seconds:.1f} s{last}"
+            return f"{where}: {entry}: {fault.problem}"
+        pids = f", pid {fault.before.pid} -> {fault.after.pid}" if fault.after.pid != fault.before.pid else ""
+        is_long = (entry.seen_back_after_seconds or 0) - (entry.healed_after_seconds or 0) > _LONG_SECONDS
+        last = f" (last problem: {fault.waited_for})" if is_long and fault.waited_for else ""
+        return f"{where}: {entry}{last}{pids}"
 
 
 def _instant(clock: HostClock, injection: Injection) -> tuple[int, int]:

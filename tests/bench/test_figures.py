@@ -1,6 +1,7 @@
 """`make figures` writes each part into its blocks of the pages, and the README agrees with the page of figures."""
 
 import json
+import os
 import re
 import shlex
 import shutil
@@ -242,6 +243,18 @@ def test_a_failed_part_loses_no_other_result(checkout: Path, monkeypatch: pytest
     shutil.copy(ROOT / FIGURES, FIGURES)
     assert run("--again").exception is None
     assert FIGURES.read_text() == written
+
+
+@pytest.mark.parametrize(("faults", "is_kept"), [([], False), ([{}], True)])
+def test_a_chaos_run_without_faults_replaces_no_kept_measurement(
+    checkout: Path, monkeypatch: pytest.MonkeyPatch, faults: list[object], is_kept: bool
+) -> None:
+    report = checkout / "report.json"
+    report.write_text(json.dumps({"faults": faults}))
+    os.utime(report, (2**32, 2**32))  # as if the command had written it
+    monkeypatch.setitem(PARTS, "hour", replace(PARTS["hour"], target="false", result=report, needs_lab=False))
+    monkeypatch.setattr("bench.figures.command._lab_is_running", lambda: False)
+    assert ("pass --hour" in run("--only", "hour").output) == is_kept
 
 
 @pytest.mark.usefixtures("checkout")

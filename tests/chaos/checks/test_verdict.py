@@ -64,9 +64,9 @@ def test_a_failure_outweighs_missing_evidence() -> None:
     [
         (changed(faults=RECORD.faults[:1]), "1 of 2 windows did not happen"),
         (changed(faults=(dataclasses.replace(RECORD.faults[0], asked_ns=0, problem="nobody leads"), RECORD.faults[1])),
-         "window 1: kill of leader was not injected: nobody leads"),
+         "window 1: kill of leader on h1 was not injected: nobody leads"),
         (changed(faults=(dataclasses.replace(RECORD.faults[0], recovered_ns=0), RECORD.faults[1])),
-         "window 1: the run ended before the leader on h1 had recovered"),
+         "window 1, kill of leader on h1: the run ended before the cluster had recovered"),
         (changed(reread=()), "the timeline was not read again on h1"),
         (changed(finished=False), "the runner did not finish"),
         (changed(problems=("it was interrupted",)), "it was interrupted"),
@@ -172,7 +172,7 @@ def test_clients_that_waited_for_too_long_exceed_the_budget_of_that_kind() -> No
     plan = Plan(1, 1.0, PLAN.steps, {"kill": 4.0})
     verdict = check_run(plan, RECORD, SEEN)
     assert verdict.word is Word.TOO_SLOW
-    assert verdict.reasons[0] == "window 1, kill of leader: a client had a net gap of 5 ms, the budget is 4 ms"
+    assert verdict.reasons[0] == "window 1, kill of leader on h1: a client had a net gap of 5 ms, the budget is 4 ms"
     slow = changed(faults=tuple(dataclasses.replace(fault, baseline_wait_ms=3) for fault in RECORD.faults))
     assert check_run(plan, slow, SEEN).word is Word.PASS  # the machine made everybody wait
     assert check_run(Plan(1, 1.0, PLAN.steps, {"kill": 5.0, "pause": 1.0}), RECORD, SEEN).word is Word.PASS

@@ -49,7 +49,7 @@ def reports(folder: Path, **budgets_ms: float) -> Reports:
 def test_a_run_without_a_budget_shows_the_value_for_one(tmp_path: Path) -> None:
     found = reports(tmp_path)
     assert "--budget: kill=5." in found.printed
-    assert found.rows == [["kill", "\N{EN DASH}", "5", "no limit", "window 2, kill of slave"]]
+    assert found.rows == [["kill", "\N{EN DASH}", "5", "no limit", "window 2, kill of slave on h1"]]
     assert found.report["budgets"] == [
         {"kind": "kill", "limit_ms": None, "measured_ms": 5, "window": 2, "result": "no limit"}
     ]
@@ -62,11 +62,11 @@ def test_the_shown_value_is_the_smallest_budget_that_holds(
     tmp_path: Path, limit_ms: int, result: str, status: int
 ) -> None:
     found = reports(tmp_path, kill=limit_ms)
-    line = f"budget of kill: limit {limit_ms} ms, measured 5 ms in window 2, kill of slave"
+    line = f"budget of kill: limit {limit_ms} ms, measured 5 ms in window 2, kill of slave on h1"
     assert found.status == status
     assert f"{result}  {line}" in found.printed
     assert "downtime" in found.printed.partition("net gap")[2]
-    assert found.rows == [["kill", str(limit_ms), "5", result, "window 2, kill of slave"]]
+    assert found.rows == [["kill", str(limit_ms), "5", result, "window 2, kill of slave on h1"]]
     assert found.report["budgets"] == [
         {"kind": "kill", "limit_ms": limit_ms, "measured_ms": 5, "window": 2, "result": result}
     ]

@@ -74,7 +74,9 @@ def test_page_and_json_have_the_same_figures_and_the_median_of_two_is_their_mean
     assert report["summary"][1:] == ["After a kill of the leader, writers waited 52 ms (median of 2)."]
     measures = (row[key] for row in report["downtime"].values() for key in ("downtime_ms", "longest_wait_ms"))
     in_json = [f"{x['median']} ({x['max']})" for one in measures for x in one.values() if x["samples"] > 1]
-    assert sorted(re.findall(r'"n">(\d+ \(\d+\))', (tmp_path / "report.html").read_text())) == sorted(in_json)
+    assert sorted(re.findall(r'data-heading="[^"]*">(\d+ \(\d+\))', (tmp_path / "report.html").read_text())) == sorted(
+        in_json
+    )
 
 
 @pytest.mark.parametrize("client", ["probe-1", "writer-1", "course-2", "follower-1"])
@@ -104,7 +106,7 @@ def test_a_kill_after_which_writers_never_continued_is_in_the_summary(tmp_path: 
     probe = tmp_path / "history/probe-1.jsonl"
     cut(probe, WINDOW_NS + SIGNAL_NS)
     append(probe, [{"t": 3 * WINDOW_NS, "e": "end", "problem": ""}])
-    assert "After kill of router in window 2, writers never continued." in summary(build(tmp_path))
+    assert "After kill of router on h1 in window 2, writers never continued." in summary(build(tmp_path))
 
 
 @pytest.mark.parametrize(

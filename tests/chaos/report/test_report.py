@@ -1,11 +1,13 @@
 """The reports come from the run directory alone, whole or torn."""
 
 import dataclasses
+import html
 import json
 import re
 import xml.etree.ElementTree as ElementTree
 from pathlib import Path
 
+import msgspec
 import pytest
 from click.testing import CliRunner
 
@@ -14,12 +16,16 @@ from chaos.checks.verdict import Word
 from chaos.cli import cli
 from chaos.errors import CannotRun
 from chaos.records.journal import JournalEntry
+from chaos.records.lines import Tail
 from chaos.records.record import Leader, RunRecorder
-from chaos.report import build, publish
+from chaos.report import build
+from chaos.report.contents import Run
+from chaos.report.guarantees import checks
 from chaos.report.leadership import Leadership, leaderships
 from chaos.runner.observer import Observer
-from tests.chaos.factories import MS, PLAN, RECORD, append, write_run
+from tests.chaos.factories import MS, PLAN, RECORD, SEEN, S, append, write_run
 from tests.chaos.fake_hosts import cluster
+from tests.chaos.lasting_run import simulate_lasting
 from tinysns.domain.events import Elected
 
 pytestmark = pytest.mark.seconds
@@ -61,7 +67,58 @@ def test_the_page_needs_no_other_file_and_names_every_fault(reported: Path) -> N
 def test_the_page_gives_the_reason_for_each_check_that_was_not_made(reported: Path) -> None:
     page = (reported / "report.html").read_text()
     assert page.count("not checked") == page.count("This check needs") > 0
-    assert "This check needs a run of 45 s or more." in page
+    assert re.search("This check needs a plan of 45 s or more.*--windows.* 2 s", page)
+
+
+def test_a_long_plan_is_not_blamed_for_the_missing_stopped_client() -> None:
+    run = Run(Path(), dataclasses.replace(PLAN, window_seconds=22.5), RECORD, SEEN)
+    assert [check for check in checks(run) if "45 s" in check.needs] == []
+
+
+@pytest.mark.usefixtures("empty_picture")
+def test_a_fault_has_one_name_one_time_and_one_recovery_in_every_report(tmp_path: Path) -> None:
+    simulate_lasting(tmp_path)
+    *_, last = (line for line in Tail(tmp_path / "run.jsonl").lines(dict) if line["e"] == "fault")
+    append(tmp_path / "run.jsonl", [last | {"others": "h2", "asked_ns": 2200 * MS, "healed_ns": 4200 * MS}])
+    build(tmp_path)
+    name, time, recovery = "partition of leader on h1 and h2", "at 3.0 s", "undone after 1.2 s, healthy after 1.5 s"
+    (fault,) = json.loads((tmp_path / "report.json").read_text())["faults"]
+    keys = ("name", "at_seconds", "healed_after_seconds", "seen_back_after_seconds")
+    assert [fault[key] for key in keys] == [name, 3.0, 1.2, 1.5]
+    case = ElementTree.parse(tmp_path / "junit.xml").find(".//testcase[@classname='chaos.faults']")
+    assert (case.get("name"), case.findtext("system-out")) == (f"window 1: {name}", f"{name}, {time}, {recovery}")
+    waited_ms = round(fault["longest_wait_ms"]["writes"])
+    assert float(case.get("time")) == waited_ms / 1000
+    page = re.sub("<.*?>", "", (tmp_path / "report.html").read_text())
+    assert f"1. {name}, {time}: writers waited up to {waited_ms} ms" in page
+    assert recovery in page
+
+
+@pytest.mark.usefixtures("empty_picture")
+def test_any_text_of_another_program_is_readable_in_every_report(tmp_path: Path) -> None:
+    raw = "\x1b[0;31m[/red] <b>&amp; ]]>\x1b[0m \x1b]0;title\x07\x00\x07\x0c\x1b \udcff\uffff caf\xe9"
+    shown = "[/red] <b>&amp; ]]> \\x00\\x07\\x0c\\x1b \\udcff\\uffff caf\xe9"
+    write_run(tmp_path)
+    fault = {"window": 2, "kind": "kill", "target": "slave", "asked_ns": S, "problem": f"fault {raw}", "evidence": raw}
+    append(
+        tmp_path / "run.jsonl", [{"t": 9, "e": "fault", **fault}, {"t": 9, "e": "problem", "sentence": f"run {raw}"}]
+    )
+    append(tmp_path / "history/follower-1.jsonl", [{"t": 9, "e": "got", "p": 1 << 40, "a": "w0", "x": f"post {raw}"}])
+    (tmp_path / "events").mkdir()
+    append(tmp_path / "events/h1.jsonl", [{"t": S + 1, "e": "said", "x": f"journal {raw}"}])
+    done = CliRunner().invoke(cli, ["report", str(tmp_path)])
+    assert done.exit_code == 1
+    page = html.unescape((tmp_path / "report.html").read_text())
+    report = msgspec.json.decode((tmp_path / "report.json").read_bytes())  # stricter than `json`
+    junit = ElementTree.parse(tmp_path / "junit.xml")
+    for text in (done.output, page, " ".join(report["reasons"]), junit.findtext(".//*[@name='verdict']/failure")):
+        assert f"fault {shown}" in text
+        assert f"run {shown}" in text
+    assert f"journal {shown}" in page
+    assert report["findings"]["invented"][0]["text"] == f"post {shown}"
+    results = [one for one in junit.iter() if one.tag in ("failure", "skipped")]
+    assert {one.tag for one in results} == {"failure", "skipped"}
+    assert all(one.text == one.get("message") for one in results), "GitLab shows the first, and Jenkins the second"
 
 
 def test_the_command_that_repeats_a_run_in_the_lab_enters_the_lab(reported: Path) -> None:
@@ -117,13 +174,6 @@ def test_a_run_that_had_hardly_begun_can_be_reported(tmp_path: Path) -> None:
     verdict = build(tmp_path).verdict
     assert verdict.word is Word.NO_VERDICT
     assert (tmp_path / "report.html").exists()
-
-
-def test_latest_points_to_the_newest_run(tmp_path: Path) -> None:
-    for name in ("one", "two"):
-        (tmp_path / name).mkdir()
-        publish(tmp_path / name)
-        assert (tmp_path / "latest").readlink() == Path(name)
 
 
 def test_a_folder_without_a_run_is_refused(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 import dataclasses
 import json
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -46,6 +47,10 @@ def test_a_run_on_five_voters_and_a_reader_passes_and_has_a_report(monkeypatch: 
     assert all(fault["longest_wait_ms"]["course"] for fault in report["faults"])
     assert all(fault["longest_wait_ms"]["writes"] and fault["sham_ms"]["course"] for fault in report["faults"])
     assert [kind for kind, fault in by_kind.items() if fault["downtime_ms"].get("writes")] == ["kill"]
+    for fault in report["faults"]:
+        (line,) = re.findall(f"window {fault['window']} of 7: .*", printed)
+        assert f"{fault['name']}, at {fault['at_seconds']:.1f} s" in line
+        assert f"healthy after {fault['seen_back_after_seconds']:.1f} s" in line
     assert by_kind["restart"]["course_disconnected"]
     assert by_kind["pause"]["host"] == "h6"
     assert by_kind["minority"]["evidence"].count("is down") == 2

@@ -80,7 +80,7 @@ class IdleBaseline:
 def roll(service: LocalCluster, folder: Path, script: str, recover_seconds: float) -> Verdict:
     """Check a run with one rolling restart, whose playbook runs `script`, and fails unless that exits."""
     playbook = folder / "ansible-playbook"
-    playbook.write_text(f"#!/bin/sh -e\n{script}\necho '[ERROR]: a task failed'\nexit 2\n")
+    playbook.write_text(f"#!/bin/sh -e\n{script}\nprintf '\\033[0;31m[ERROR]: a task failed \\377\\033[0m'\nexit 2\n")
     playbook.chmod(0o755)
     plan = Plan(1, 0.0, (Step("rolling", "leader", 0, 0),))
     with (
