@@ -1,18 +1,22 @@
 """The page shows what other programs do with its two users."""
 
+import asyncio
+from collections.abc import Awaitable
 from contextlib import AsyncExitStack
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 from tests.waiting import until
+from tinysns.domain.writes import Answer
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.play.users import FOLLOWER, WRITER, Users
 from tinysns.runtime.tasks import Tasks
 
 
 @pytest.mark.cluster
-async def test_a_deleted_post_leaves_the_page_and_an_unfollow_is_explained(tmp_path: Path) -> None:
+async def test_a_post_has_one_row_until_it_is_deleted_and_an_unfollow_is_explained(tmp_path: Path) -> None:
     crashes: list[BaseException] = []
     with LocalCluster(tmp_path, 1) as cluster:
         cluster.start()
@@ -28,6 +32,21 @@ async def test_a_deleted_post_leaves_the_page_and_an_unfollow_is_explained(tmp_p
             await client.user(WRITER).delete_post(users.position)
             await until(lambda: [post.text for post in users.posts] == ["stays"], "the deleted post has left")
             assert not users.problems
+
+            acknowledged, measure = asyncio.Event(), users._measure
+
+            async def measure_late(write: Awaitable[Answer]) -> Answer:
+                await acknowledged.wait()
+                return await measure(write)
+
+            with mock.patch.object(users, "_measure", measure_late):
+                users.post("early")
+                users.post("early")
+                assert len(users.waiting) == 2
+                await until(lambda: len(users.posts) == 3, "both posts arrive before their acknowledgements")
+                assert users.waiting == []
+                assert all(post.sent_at for post in users.posts)
+                acknowledged.set()
 
             await client.session().unfollow(FOLLOWER, WRITER)
             users.post("for nobody")

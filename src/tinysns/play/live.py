@@ -103,12 +103,10 @@ class Live:
         users = self.users
         writes = [write for write in users.writes if write.number > after_write]
         crowd = self._crowd[0] if self._crowd else None
-        posts, current = [*users.posts], self.observer.history.current
+        posts, waiting, current = [*users.posts], users.waiting, self.observer.history.current
         faults = [Fault(fault.at, current(fault).what, fault.host, kind) for fault, kind in self._faults]
-        logs = self._logs.rows([post.text for post in (*posts, *users.waiting)])
-        traffic = Traffic(
-            posts, users.waiting, writes, users.waiting_since, faults, crowd, self._lesson, QUESTIONS, logs
-        )
+        logs = self._logs.rows([post.text for post in (*posts, *waiting)])
+        traffic = Traffic(posts, waiting, writes, users.waiting_since, faults, crowd, self._lesson, QUESTIONS, logs)
         found = overview(self.observer.members, len(self._cluster.voters))
         cluster = Cards(**vars(found), hosts=[*self.observer.hosts.values()])
         failed = [_CANNOT_START.format(host=name) for name, role in found.roles.items() if role is Role.CANNOT_START]

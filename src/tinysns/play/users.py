@@ -57,15 +57,19 @@ class Users:
         self._clock = asyncio.get_running_loop().time
         self._stored = deque[ShownPost](maxlen=_MAX_WAITING)  # to find their `sent_at` when they arrive
         self._unanswered: list[float] = []
+        self._unacknowledged: list[ShownPost] = []
         self.writes = deque[Measured](maxlen=_MEASURED_WRITES)
-        self.waiting: list[ShownPost] = []
-        """The posts that are not acknowledged."""
         self.posts = deque[ShownPost](maxlen=_SHOWN_POSTS)
         """The posts that the reader has received, except deleted ones."""
         self.position = 0
         """The position of the last post that the reader has received."""
         self.problems: dict[str, str] = {}
         """Why a user cannot post or read, for example because a program has registered the name."""
+
+    @property
+    def waiting(self) -> list[ShownPost]:
+        """The posts that are neither acknowledged nor in `posts`."""
+        return [post for post in self._unacknowledged if not post.received_at]
 
     @property
     def waiting_since(self) -> float:
@@ -82,12 +86,12 @@ class Users:
 
     def post(self, text: str) -> None:
         """Send a post without waiting for the answer. Raise Definite."""
-        if len(self.waiting) >= _MAX_WAITING:
+        if len(self._unacknowledged) >= _MAX_WAITING:
             raise Definite(f"{_MAX_WAITING} posts wait already; bring back a quorum first")
         write = Post(WRITER, (text,))
         answer = writes_of(self._session).submit(write)
-        self.waiting.append(ShownPost(WRITER, _shortened(text), time.time()))
-        self._tasks.start("post", self._await_post(write, self.waiting[-1], answer))
+        self._unacknowledged.append(ShownPost(WRITER, _shortened(text), time.time()))
+        self._tasks.start("post", self._await_post(write, self._unacknowledged[-1], answer))
         self._on_change()
 
     async def probe(self, session: Session | None = None) -> None:
@@ -108,7 +112,7 @@ class Users:
             post.position = answer.position
             self._stored.append(post)
             self._match()
-        self.waiting.remove(post)
+        self._unacknowledged.remove(post)
         self._on_change()
         if post.position > self.position:
             await self._report_unfollow()
@@ -150,7 +154,13 @@ class Users:
             self._on_change()
 
     def _show(self, post: TimelinePost) -> None:
-        self.posts.append(ShownPost(post.author, _shortened(post.text), 0.0, time.time(), post.position))
+        shown = ShownPost(post.author, _shortened(post.text), 0.0, time.time(), post.position)
+        if all(stored.position != post.position for stored in self._stored):
+            # Until its acknowledgement brings the position, only the text identifies a post. Posts arrive in order.
+            sent = next((one for one in self.waiting if (one.author, one.text) == (shown.author, shown.text)), None)
+            if sent:
+                sent.received_at, shown.sent_at = shown.received_at, sent.sent_at
+        self.posts.append(shown)
         self.position = post.position
         self._match()
 
