@@ -213,10 +213,14 @@ def test_a_post_stays_uncommitted_on_a_cut_off_leader_and_is_replaced_at_its_ret
     look("replaced-phone")
 
 
-def test_no_half_of_a_split_cluster_leads_and_the_post_waits_until_they_are_joined(page: Visitor, look: Look) -> None:
+def test_no_half_of_a_split_cluster_leads_and_the_post_waits_until_they_are_joined(
+    playground: Playground, page: Visitor, look: Look
+) -> None:
     position = last_post(page)
     page.click("#try-split")
     page.see("#headline", "^2 of 4: no quorum, 1 post waits$")
+    status = playground.type(f"SNS_CONFIG={playground.folder}/h1/client.toml sns status || true")
+    assert f"2 of 4: no quorum. {page.texts('#detail')[0]}" in status  # long before the routers notice the cut
     page.wait_for("!view.cluster.hosts.some(host => host.report.leads)")
     assert page.texts("#posts li:first-child") == ["annsent during the splitwaits"]
     look("split")

@@ -1,54 +1,30 @@
-"""The cuts in the network of a local cluster. Each is a file in one folder, and lasts until the file is deleted.
-
-    h1       h1 cannot exchange data with the other hosts
-    h1,h2    these two reach each other, but no other host
-    to-h1    h1 receives nothing from the other hosts, which still receive its data
+"""Create and remove the cuts in the network of a local cluster. runtime/cut_files.py describes their files.
 
 Clients reach all hosts. network.py carries the cuts out, and adds a line to the file for each connection that it stops.
 """
 
 import os
-import re
 from collections.abc import Iterable
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 
-_ONE_WAY = "to-"
-_NAME = re.compile(rf"({_ONE_WAY})?h\d+([, ].*)?")
+from tinysns.runtime.cut_files import FOLDER, ONE_WAY, Cut, read_cuts
+
 _MAX_FILE_BYTES = 4096
-
-
-@dataclass(frozen=True, slots=True)
-class Cut:
-    """Separates `hosts` from all others. `is_one_way`: only the data to them is lost."""
-
-    hosts: frozenset[str]
-    is_one_way: bool = False
-
-    def stops(self, sender: str, receiver: str) -> bool:
-        if self.is_one_way:
-            return receiver in self.hosts and sender not in self.hosts
-        return (sender in self.hosts) != (receiver in self.hosts)
 
 
 class Cuts:
     """The cuts of the cluster in this folder. Any process of its user can change them."""
 
     def __init__(self, cluster_folder: Path) -> None:
-        self.folder = cluster_folder / "cuts"
+        self.folder = cluster_folder / FOLDER
 
     def read(self) -> dict[str, Cut]:
-        """Return the cuts by the names of their files. Files with other names are no cuts, and stay."""
-        try:
-            names = [entry.name for entry in os.scandir(self.folder) if entry.is_file()]
-        except FileNotFoundError:
-            return {}
-        return {name: _parse(name) for name in names if _NAME.fullmatch(name)}
+        return read_cuts(self.folder)
 
     def file(self, hosts: Iterable[str], *, is_one_way: bool = False) -> Path:
         """Return the file to create for this cut."""
-        return self.folder / f"{_ONE_WAY if is_one_way else ''}{','.join(sorted(hosts))}"
+        return self.folder / f"{ONE_WAY if is_one_way else ''}{','.join(sorted(hosts))}"
 
     def remove_all(self) -> None:
         for name in self.read():
@@ -65,7 +41,3 @@ class Cuts:
             with open(descriptor, "a") as file:
                 if os.fstat(descriptor).st_size < _MAX_FILE_BYTES:
                     file.write(f"{sender} to {receiver}\n")
-
-
-def _parse(name: str) -> Cut:
-    return Cut(frozenset(name.removeprefix(_ONE_WAY).replace(",", " ").split()), name.startswith(_ONE_WAY))

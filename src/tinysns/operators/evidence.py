@@ -1,4 +1,7 @@
-"""Turn the answers of processes into the input of overview.py. Routers supply the evidence about the network."""
+"""Turn the answers of processes into the input of overview.py.
+
+Routers supply the evidence about the network, which takes them seconds. In a playground, its files of cuts do.
+"""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -6,6 +9,7 @@ from dataclasses import replace
 from tinysns.operators.overview import Member, Overview, Role, overview
 from tinysns.operators.states import ClusterState, MasterState
 from tinysns.rpc.reasons import NOT_LISTENING
+from tinysns.runtime.cut_files import cut_from
 
 
 def overview_of(cluster: ClusterState) -> Overview:
@@ -27,13 +31,14 @@ def members_of(cluster: ClusterState) -> list[Member]:
     masters = {m.name: m for m in sorted(cluster.masters, key=lambda m: not m.unreachable) if m not in removed}
     nodes = {name: one.node for name, one in listed.items()} | {name: m.node for name, m in masters.items() if m.node}
     names = {node: name for name, node in nodes.items() if node}
-    cuts = _cuts(cluster, masters)
+    hosts = sorted({*masters, *cluster.unreported})
+    cuts = cut_from(cluster.cuts, hosts) if cluster.cuts is not None else _seen_by_routers(cluster, masters)
     slaves = (*cluster.slaves, *cluster.unreported_slaves)
     failing = {slave.name: slave.master_cause for slave in slaves if slave.cannot_start_master}
     members = []
-    for name in sorted({*masters, *cluster.unreported}):
+    for name in hosts:
         votes = nodes[name] in voters if voters and name in nodes else name not in cluster.readers
-        member = Member(name, votes, cut_from=frozenset(other for other in masters if {name, other} in cuts))
+        member = Member(name, votes, cut_from=cuts.get(name, frozenset()))
         master = masters.get(name)
         if (cause := failing.get(name)) and (master is None or master.unreachable):
             absence = Role.STARTING if cause.is_of_repair else Role.CANNOT_START
@@ -70,8 +75,8 @@ def is_connected(cluster: ClusterState, master: MasterState) -> bool:
     return any(m.connected and m.address == master.address for r in cluster.all_routers for m in r.masters)
 
 
-def _cuts(cluster: ClusterState, masters: dict[str, MasterState]) -> list[set[str]]:
-    """Return the pairs of hosts that answer, although the router of one lacks the master of the other.
+def _seen_by_routers(cluster: ClusterState, masters: dict[str, MasterState]) -> dict[str, frozenset[str]]:
+    """Return for each host the others that answer, although the router of one lacks the master of the other.
 
     Routers use other ports than consensus. So this counts only if one of the two masters has lost its leader.
     """
@@ -82,4 +87,4 @@ def _cuts(cluster: ClusterState, masters: dict[str, MasterState]) -> list[set[st
         connected = {m.name for m in router.masters if m.connected}
         if router.name in connected & answering.keys():  # else it is starting
             cuts += [{router.name, other} for other in answering.keys() - connected if lost & {router.name, other}]
-    return cuts
+    return {name: frozenset(other for other in masters if {name, other} in cuts) for name in masters}

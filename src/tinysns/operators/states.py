@@ -7,6 +7,7 @@ reason why a process did not answer. In that case, only `address` and `name` are
 from dataclasses import dataclass, field
 
 from tinysns.domain.problems import Code, Problem
+from tinysns.runtime.cut_files import Cut
 
 
 @dataclass(frozen=True, slots=True)
@@ -177,6 +178,7 @@ class ClusterState:
     slaves: tuple[SlaveState, ...]
     backup_routers: tuple[RouterState, ...] = ()  # in the order in which clients get them
     unreported_slaves: tuple[SlaveState, ...] = ()  # of the hosts whose master no router knows
+    cuts: tuple[Cut, ...] | None = None  # those of a playground, else None. The JSON omits them
 
     @property
     def listed(self) -> dict[str, ListedMaster]:

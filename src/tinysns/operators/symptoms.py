@@ -171,12 +171,15 @@ def _of_master(cluster: ClusterState, found: Overview, master: MasterState) -> I
     """Yield what a master reports about its links, and why it rejects requests."""
     name = _name(master)
     cause = master.cause or Problem(Code.REFUSING, "reason unknown")
-    others = [] if master.serving else [member.name for member in members_of(cluster) if name in member.cut_from]
+    others = [member.name for member in members_of(cluster) if name in member.cut_from]
+    cut = Symptom(problem(Code.NETWORK_CUT, f"{name} is cut off from {', '.join(others)}"), Kind.MASTER_CUT_OFF)
     if master.link_cause:
         yield Symptom(master.link_cause)
     if master.serving:
         if master.cause:
             yield Symptom(cause.told_as(f"the master {name} refuses posts: {cause.sentence}"))
+        elif found.roles[master.name] is Role.CUT_OFF:  # it has not noticed yet
+            yield cut
     elif master.aside:
         kind = Kind.MASTER_CUT_OFF if master.lacks_only_a_leader else Kind.MASTER_NOT_SERVING
         yield Symptom(problem(Code.SLOW, f"the master {name} has stepped aside: {master.problem}"), kind, name, True)
@@ -186,7 +189,7 @@ def _of_master(cluster: ClusterState, found: Overview, master: MasterState) -> I
     elif not master.lacks_only_a_leader:
         yield Symptom(cause.told_as(f"the master {name} does not serve: {cause.sentence}"), Kind.MASTER_NOT_SERVING)
     elif found.roles[master.name] is Role.CUT_OFF or (others and found.writes is Writes.AWAIT_QUORUM):
-        yield Symptom(problem(Code.NETWORK_CUT, f"{name} is cut off from {', '.join(others)}"), Kind.MASTER_CUT_OFF)
+        yield cut
     else:
         yield Symptom(cause, Kind.MASTER_LACKS_LEADER)
     if master.data_cause and master.data_cause.code == Code.DATA_DIFFERS and not master.has_wrong_data:

@@ -11,7 +11,6 @@ from functools import partial
 import grpc
 
 from tinysns.domain.events import Event
-from tinysns.local.cuts import Cut
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.operators.overview import Member, quorum_of
 from tinysns.operators.status import state_in
@@ -21,6 +20,7 @@ from tinysns.play.state import MASTER, NETWORK, ROUTER, SLAVE, Host, Report
 from tinysns.rpc import calls
 from tinysns.rpc.channels import open_channel
 from tinysns.runtime import recent_log
+from tinysns.runtime.cut_files import Cut, cut_from
 from tinysns.runtime.pidfd import open_process
 from tinysns.runtime.tasks import Tasks, readable
 from tinysns.wire.v1 import master_pb2
@@ -226,8 +226,9 @@ class Observer:
         self._cuts, cuts = found, found.values()
         before = self.members
         was_outnumbered = {host.name for host in self._outnumbered()}
-        for name, host in self.hosts.items():
-            host.cut_from = frozenset(o for o in self.hosts if any(c.stops(name, o) or c.stops(o, name) for c in cuts))
+        for name, others in cut_from(cuts, self.hosts).items():
+            host = self.hosts[name]
+            host.cut_from = others
             host.is_cut_off = any(name in self._without_quorum(cut) for cut in cuts)
         now, outnumbered = time.time(), {host.name for host in self._outnumbered()}
         self.history.add(*(Moment(now, StepKind.RECONNECTED, name) for name in sorted(was_outnumbered - outnumbered)))
