@@ -3,7 +3,6 @@
 import socket
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
@@ -32,22 +31,16 @@ def test_the_port_of_a_server_is_free_as_soon_as_it_has_ended(monkeypatch: pytes
     assert free_ports(1) == [used]
 
 
-@pytest.mark.seconds
-def test_a_kept_cluster_returns_to_its_ports_although_lower_ones_are_free(tmp_path: Path) -> None:
-    def routers(preparation: str) -> str:
-        program = f"""
-import pathlib
-from tinysns.local import local_cluster, ports
-{preparation}
-with local_cluster.LocalCluster(pathlib.Path.cwd()) as cluster:
-    print(cluster.client_routers)
+def test_a_held_block_is_given_to_no_process() -> None:
+    ask = """
+from tinysns.local import ports
+holder, _ = ports._block.__wrapped__()
+first = holder.getsockname()[1]
+holder.close()
+with ports.hold_block_of(first + 500):
+    assert ports.free_ports(1)[0] not in range(first, first + 1000)
 """
-        return subprocess.check_output([sys.executable, "-c", program], cwd=tmp_path, text=True)
-
-    only_the_last_block = "bind = ports._bound; ports._bound = lambda port: bind(port if port >= 31_000 else {})"
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        first = routers(only_the_last_block.format(taken.getsockname()[1]))
-    assert routers("") == first
+    subprocess.run([sys.executable, "-c", ask], check=True)
 
 
 def test_a_new_cluster_can_start_at_a_random_port(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -15,7 +15,7 @@ from tinysns.cli.play import play
 from tinysns.client import BlockingClient
 from tinysns.local.local_cluster import HOWEVER_SLOW, LocalCluster
 from tinysns.local.ports import free_ports
-from tinysns.play import playground, registration
+from tinysns.play import kept_ports, playground, registration
 from tinysns.runtime import discovery
 from tinysns.runtime.process import CannotStart
 
@@ -68,12 +68,39 @@ def test_a_kept_cluster_keeps_its_voters_and_readers(tmp_path: Path) -> None:
         playground._size(playground.Setup(5, 0, "hw2", tmp_path), tmp_path)
 
 
-@pytest.mark.parametrize("name", ["pki/ca.key", "router.toml", "h2.log"])
+@pytest.mark.seconds
+def test_a_kept_cluster_gets_all_its_ports_again_or_names_the_one_that_is_taken(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def addresses() -> list[str]:
+        with playground._cluster(playground.Setup(3, 1, "hw2", tmp_path)) as cluster:
+            (tmp_path / "h1/data/cluster.json").touch()
+            with pytest.raises(CannotStart, match="runs a cluster in"), playground._cluster(same_folder):
+                pass
+            return [*cluster.client_routers, *(one for host in cluster.hosts.values() for one in host.addresses)]
+
+    router, master = free_ports(2)
+    same_folder = playground.Setup(None, None, "hw2", tmp_path)
+    monkeypatch.setattr(playground, "_USUAL_PORTS", (router, master))
+    first = addresses()
+    assert addresses() == first
+    with playground._claim((router, master)), pytest.raises(CannotStart, match=f"port {router},.*another playground"):
+        addresses()
+    tls_port = kept_ports.port_of(first[0])
+    with socket.create_server(("127.0.0.1", tls_port)):
+        with pytest.raises(CannotStart, match=f"port {tls_port},.*delete {tmp_path / kept_ports.FILE}"):
+            addresses()
+        (tmp_path / kept_ports.FILE).unlink()
+        second = addresses()
+    assert addresses() == second != first
+
+
+@pytest.mark.parametrize("name", ["pki/ca.key", "router.toml", "h2.log", "ports.json"])
 def test_a_new_cluster_overwrites_no_file_in_its_folder(tmp_path: Path, name: str) -> None:
     (tmp_path / "pki").mkdir()
     (tmp_path / name).write_text("mine")
     setup = playground.Setup(None, None, "hw2", tmp_path)
-    with pytest.raises(CannotStart, match=f"would overwrite .*{name}"), playground._cluster(setup, None):
+    with pytest.raises(CannotStart, match=f"would overwrite .*{name}"), playground._cluster(setup):
         pass
     assert (tmp_path / name).read_text() == "mine"
 

@@ -16,7 +16,6 @@ import signal
 import subprocess
 import sys
 import time
-import tomllib
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -31,7 +30,7 @@ from tinysns.domain.events import Ended
 from tinysns.local import keeper
 from tinysns.local.cuts import Cuts
 from tinysns.local.local_settings import LocalHost, Table, certificate, relay_routes, settings_files, to_toml
-from tinysns.local.ports import free_ports, prefer_block_of
+from tinysns.local.ports import free_ports
 from tinysns.local.published import on_all_addresses, with_fixed_ports
 from tinysns.rpc import calls
 from tinysns.rpc.tls import MASTER, OPERATOR, ROUTER, opener, opener_for_clients
@@ -74,6 +73,7 @@ async def until(condition: Callable[[], Awaitable[object]], what: str, seconds: 
 class LocalCluster:
     """`hosts` voters and then `readers` readers, named h1, h2 ... The router belongs to h1, and each other voter has a
     backup router. `first_ports`: the ports without TLS of the router and of h1's master; None: any free ones.
+    `earlier`: the `hosts` of an earlier cluster of this size, to use their ports again.
     `published`: whether all ports without TLS are fixed, and open on all addresses (published.py).
 
     `settings`: more of them for all processes of a kind ("master", "slave", "router") or for that of one host
@@ -92,6 +92,7 @@ class LocalCluster:
         *,
         readers: int = 0,
         first_ports: tuple[int, int] | None = None,
+        earlier: Mapping[str, LocalHost] | None = None,
         published: bool = False,
         settings: Mapping[str, Table] | None = None,
         run_master: Sequence[str] = ("-m", "tinysns.master"),
@@ -109,8 +110,7 @@ class LocalCluster:
         self._environment = kept | {keeper.VARIABLE: str(self.folder)}
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
         self._keeper: subprocess.Popen[bytes] | None = None
-        _prefer_earlier_ports(self.folder)
-        self.hosts = {f"h{n}": _host(n, n <= hosts, metrics) for n in range(1, hosts + readers + 1)}
+        self.hosts = dict(earlier or {f"h{n}": _host(n, n <= hosts, metrics) for n in range(1, hosts + readers + 1)})
         if first_ports:
             router, master = (f"127.0.0.1:{port}" for port in first_ports)
             self.hosts["h1"] = replace(self.hosts["h1"], router=router, master=master)
@@ -391,15 +391,6 @@ def _last_line(text: str) -> str:
 def _programs(host: str) -> tuple[str, ...]:
     """The processes that systemd would start on this host."""
     return ("router", host) if host == "h1" else (host,)
-
-
-def _prefer_earlier_ports(folder: Path) -> None:
-    """Let the clients of an earlier run in this folder find the cluster again."""
-    file = folder / "h1/client.toml"
-    with suppress(OSError, ValueError, LookupError):  # an earlier run may not have finished the file
-        if file.is_file():  # a device or a pipe may have no end
-            router = tomllib.loads(file.read_text())["routers"][0]
-            prefer_block_of(int(router.rpartition(":")[2]))
 
 
 def _host(n: int, votes: bool, metrics: bool) -> LocalHost:

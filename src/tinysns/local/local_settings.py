@@ -43,6 +43,13 @@ class LocalHost:
         return replace(self, peers=peers, inner_master=inner_master, inner_router=inner_router)
 
     @property
+    def addresses(self) -> tuple[str, ...]:
+        """All at which its processes listen."""
+        of_router = (self.router, self.inner_router, self.tls_router) if self.votes else ()
+        of_master = (self.master, self.peers, self.inner_master, self.tls_master)
+        return *of_master, self.slave, *of_router, *self.metrics.values()
+
+    @property
     def inner_addresses(self) -> tuple[str, str, str]:
         """The addresses that only other hosts use."""
         return self.peers, self.inner_master, self.inner_router

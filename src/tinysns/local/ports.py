@@ -12,7 +12,6 @@ from tinysns.runtime.process import CannotStart
 # The kernel gives higher ones to sockets that connect or bind to port 0. One of those could take a dead server's port.
 _FIRST, _LAST = 15_000, 32_000
 _BLOCK = 1_000  # ports of each process that asks
-_first_ports = [*range(_FIRST, _LAST, _BLOCK)]  # of the blocks, in the order in which this process tries them
 
 
 def free_ports(count: int) -> list[int]:
@@ -21,7 +20,7 @@ def free_ports(count: int) -> list[int]:
     found: list[int] = []
     holder, ports = _block()
     for port in itertools.islice(ports, _BLOCK - 1):
-        # Like a server, this ignores closed connections. So a playground that restarts gets the same ports again.
+        # Like a server, this ignores closed connections.
         with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
             found.append(port)
         if len(found) == count:
@@ -32,9 +31,13 @@ def free_ports(count: int) -> list[int]:
     )
 
 
-def prefer_block_of(port: int) -> None:
-    """Take the block with this port, if it is free and this process has none yet."""
-    _first_ports.sort(key=lambda first: port not in range(first, first + _BLOCK))
+@contextlib.contextmanager
+def hold_block_of(port: int) -> Iterator[None]:
+    """Keep `free_ports` of all processes away from the block with this port, unless one has taken it already."""
+    with contextlib.ExitStack() as stack:
+        with contextlib.suppress(OSError):
+            stack.enter_context(_bound(port - port % _BLOCK))
+        yield
 
 
 def skip_some_ports() -> None:
@@ -47,7 +50,7 @@ def skip_some_ports() -> None:
 @functools.cache
 def _block() -> tuple[socket.socket, Iterator[int]]:
     """Cycle through the port block of this process. The socket holds its first port, to mark the block as taken."""
-    for first in _first_ports:
+    for first in range(_FIRST, _LAST, _BLOCK):
         with contextlib.suppress(OSError):
             return _bound(first), itertools.cycle(range(first + 1, first + _BLOCK))
     raise CannotStart(

@@ -7,7 +7,7 @@ import shutil
 import signal
 import socket
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
@@ -17,8 +17,9 @@ import uvloop
 
 from tinysns.local import published
 from tinysns.local.local_cluster import LocalCluster
-from tinysns.local.ports import skip_some_ports
-from tinysns.play import registration
+from tinysns.local.local_settings import LocalHost
+from tinysns.local.ports import hold_block_of, skip_some_ports
+from tinysns.play import kept_ports, registration
 from tinysns.play.live import LEADER_PID, Live, page_client
 from tinysns.play.users import FOLLOWER, WRITER
 from tinysns.runtime.process import CannotStart
@@ -57,7 +58,7 @@ def run(setup: Setup, port: int | None, program: str, found_by_sns: bool) -> Non
         listener = None if port is None else listen(port or CONTAINER_PAGE_PORT, published.ALL_ADDRESSES)
     else:
         listener = None if port is None else listen(port)
-    with _claim(_USUAL_PORTS) as ports, _cluster(setup, ports) as cluster:
+    with _cluster(setup) as cluster:
         print(f"Starting {_hosts(cluster)} ...", flush=True)
         settings = cluster.folder / "h1/client.toml"
         link = registration.register(settings)
@@ -110,39 +111,60 @@ def _claim(ports: tuple[int, int]) -> Iterator[tuple[int, int] | None]:
 
 
 @contextmanager
-def _cluster(setup: Setup, ports: tuple[int, int] | None) -> Iterator[LocalCluster]:
+def _cluster(setup: Setup) -> Iterator[LocalCluster]:
     """Provide the cluster. Its folder is deleted at the end, unless the user has named one."""
     keep = setup.keep
     folder = keep or Path(tempfile.mkdtemp(prefix="tinysns-play-"))
-    try:
-        hosts, readers = _size(setup, folder)
-        _check_resources(folder, hosts + readers)
-        _check_unused(folder, hosts + readers)
-        if keep is None:  # it has a new CA, and gRPC prints each failed handshake of an earlier client
-            skip_some_ports()
-        settings = {kind: {"dialect": setup.dialect} for kind in ("master", "router")}
-        cluster = LocalCluster(
-            folder,
-            hosts,
-            readers=readers,
-            first_ports=ports,
-            published=setup.in_container,
-            settings=settings,
-            can_be_cut=True,
-        )
-    except BaseException:
-        if keep is None:
-            shutil.rmtree(folder, ignore_errors=True)
-        raise
-    with cluster:
-        if keep is None:
-            cluster.delete_at_end(folder)
-        yield cluster
+    with ExitStack() as stack:
+        try:
+            hosts, readers = _size(setup, folder)
+            _check_resources(folder, hosts + readers)
+            _check_unused(folder, hosts + readers)
+            earlier = kept_ports.load(folder) if _holds_cluster(folder) else None
+            if not earlier:  # another cluster has another CA, and gRPC prints each failed handshake of its clients
+                skip_some_ports()
+            cluster = LocalCluster(
+                folder,
+                hosts,
+                readers=readers,
+                first_ports=None if earlier else stack.enter_context(_claim(_USUAL_PORTS)),
+                earlier=earlier,
+                published=setup.in_container,
+                settings={kind: {"dialect": setup.dialect} for kind in ("master", "router")},
+                can_be_cut=True,
+            )
+        except BaseException:
+            if keep is None:
+                shutil.rmtree(folder, ignore_errors=True)
+            raise
+        with cluster:
+            if keep is None:
+                cluster.delete_at_end(folder)
+            elif earlier:  # only now, because the folder's lock gives the better error if this playground runs already
+                stack.enter_context(_reclaim(folder, cluster.hosts))
+            else:
+                kept_ports.save(folder, cluster.hosts)
+            yield cluster
+
+
+@contextmanager
+def _reclaim(folder: Path, hosts: Mapping[str, LocalHost]) -> Iterator[None]:
+    """Keep other playgrounds from the ports of these hosts, even while a host is off. Raise CannotStart."""
+    kept_ports.check_free(folder, hosts)
+    router, master, peers = map(kept_ports.port_of, (hosts["h1"].router, hosts["h1"].master, hosts["h1"].peers))
+    with _claim((router, master)) as claimed, hold_block_of(peers):
+        if not claimed:
+            raise kept_ports.taken(folder, router, "another playground has it")
+        yield
+
+
+def _holds_cluster(folder: Path) -> bool:
+    return (folder / "h1/data/cluster.json").exists()
 
 
 def _size(setup: Setup, folder: Path) -> tuple[int, int]:
     """Return the numbers of voters and readers. Raise CannotStart if the folder holds a cluster with others."""
-    if not (folder / "h1/data/cluster.json").exists():
+    if not _holds_cluster(folder):
         return setup.hosts or HOSTS, setup.readers or 0
     votes = [member.votes for member in load(folder / "h1/master.toml", MasterSettings).members]
     hosts, readers = votes.count(True), votes.count(False)
@@ -157,7 +179,7 @@ def _check_unused(folder: Path, hosts: int) -> None:
     """Raise CannotStart if a new cluster would write to a file of the user. Other files can stay in the folder."""
     if (folder / "h1/data").is_dir():
         return
-    names = ["pki/ca.key", "pki/ca.pem", "router.toml", "router.log", "network.log", LEADER_PID]
+    names = ["pki/ca.key", "pki/ca.pem", "router.toml", "router.log", "network.log", LEADER_PID, kept_ports.FILE]
     names += (f"h{n}{ending}" for n in range(1, hosts + 1) for ending in ("", ".log"))
     if taken := next((name for name in names if os.path.lexists(folder / name)), None):
         raise CannotStart(f"the playground would overwrite {folder / taken}; name another folder with --keep")
@@ -233,7 +255,7 @@ def _print_instructions(cluster: LocalCluster, setup: Setup, sns: str, page: str
     watch = f" Watch {them}, and make {them} fail, on this page:\n\n  {page}" if page else ""
     moved = ""
     if not cluster.router.endswith(f":{_USUAL_PORTS[0]}"):
-        moved = f"Port {_USUAL_PORTS[0]} or {_USUAL_PORTS[1]} is in use, so the playground has other ports. "
+        moved = f"Port {_USUAL_PORTS[0]} or {_USUAL_PORTS[1]} was in use, so the playground has other ports. "
     terminals = "Or type these in other terminals:"
     tls = f"\n  TLS, for tokens              {cluster.client_routers[0]} with the CA {cluster.ca}"
     if setup.in_container:
