@@ -1,7 +1,7 @@
 """A small site on Tiny SNS: sign up, post, follow, and a home page that updates itself. `make web` starts it.
 
-The site stores nothing. A cookie holds the visitor's name and token, and the service checks the token in each call.
-So any worker process can answer any request.
+The site stores nothing. A cookie holds the visitor's name and token, and `check_account` has the service verify both
+before every route, so any worker process can serve any request.
 
 The service cannot recover a token. So a browser gets its token before the sign-up, and no sign-up replaces it.
 """
@@ -14,17 +14,19 @@ from collections.abc import Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
 from http import HTTPStatus
-from typing import NoReturn
+from typing import Any, NoReturn
 
-from flask import Flask, Response, abort, redirect, render_template, request, stream_with_context, url_for
+from flask import Flask, Response, abort, g, redirect, render_template, request, stream_with_context, url_for
 from flask.typing import ResponseReturnValue
+from werkzeug.exceptions import HTTPException
 
 from tinysns.client import BlockingClient, BlockingUser, Reason, Refusal, ReloadNeeded, SnsError, Wait
 
 KEEP_ALIVE_SECONDS = 2.0  # a server notices a closed tab only when it writes to it
 COOKIE, COOKIE_SECONDS = "account", 365 * 24 * 3600
 TOKEN = re.compile(r"[A-Za-z0-9_-]{1,100}")
-NO_ACCESS = (Reason.UNKNOWN_USER, Reason.DENIED, Reason.INVALID)
+OPEN_ENDPOINTS = {"sign_up_form", "sign_up", "sign_in"}  # all others need an account
+NO_ACCOUNT = (Reason.UNKNOWN_USER, Reason.NOT_REGISTERED, Reason.DENIED, Reason.INVALID)
 STATUSES = {
     Reason.INVALID: HTTPStatus.BAD_REQUEST,
     Reason.INVALID_TARGET: HTTPStatus.BAD_REQUEST,
@@ -51,15 +53,24 @@ client = BlockingClient(on_wait=on_wait)  # it finds the playground, or uses SNS
 
 
 @app.before_request
-def prepare() -> None:
-    client.connect()  # only the first request of a worker waits here. A connection made before the fork would not work
+def check_account() -> ResponseReturnValue | None:
+    """Send a visitor without an account to the sign-up. This runs before every route, so a new one needs no check."""
+    if request.endpoint == "static":  # an error page needs its style during an outage
+        return None
     if request.method == "POST" and request.headers.get("Sec-Fetch-Site", "same-origin") != "same-origin":
         abort(HTTPStatus.FORBIDDEN)  # a form on another site
+    client.connect()  # only the first request of a worker waits here. A connection made before the fork would not work
+    name = request.cookies.get(COOKIE, "").partition(":")[0]
+    if is_account(name, my_token()):
+        g.name = name
+    elif request.endpoint not in OPEN_ENDPOINTS:
+        return see("sign_up_form")
+    return None
 
 
 def my_name() -> str:
-    """Return the name that the visitor claims to have; empty before the sign-up."""
-    return request.cookies.get(COOKIE, "").partition(":")[0]
+    """Return the verified name of the visitor; empty without an account."""
+    return str(g.get("name", ""))
 
 
 def my_token() -> str:
@@ -69,35 +80,40 @@ def my_token() -> str:
 
 
 def me() -> BlockingUser:
-    """Return the visitor. Send one without an account to the sign-up."""
-    if not (my_name() and my_token()):
-        abort(redirect(url_for("sign_up_form")))
     return client.user(my_name(), token=my_token())
 
 
-def has_access(name: str, token: str) -> bool:
-    """Ask the service. An outage raises SnsError, because the account may exist."""
+def is_account(name: str, token: str) -> bool:
+    """Return whether the name is registered with this token. An outage raises SnsError, because it may be.
+
+    Other calls do not prove that, because the service lets anyone use a name that is not registered.
+    """
     try:
-        client.user(name, token=token).timeline_page(limit=1)
+        return bool(name and TOKEN.fullmatch(token)) and client.user(name, token=token).verify_token()
     except SnsError as e:
-        if e.reason not in NO_ACCESS:
+        if e.reason not in NO_ACCOUNT:
             raise
         return False
-    return True
-
-
-def is_account(name: str, token: str) -> bool:
-    """Return whether the name is registered with this token. Other names need no token."""
-    return bool(name and TOKEN.fullmatch(token)) and has_access(name, token) and not has_access(name, "")
 
 
 def refuse_second_account(name: str) -> None:
-    if name != my_name() and is_account(my_name(), my_token()):
+    if my_name() not in ("", name):
         refuse(f"You are signed in as {my_name()}. For another account, use a private window.", HTTPStatus.CONFLICT)
 
 
-def refuse(sentence: str, status: HTTPStatus) -> NoReturn:
-    abort(Response(render_template("error.html", error=sentence), status))
+def refuse(sentence: str, status: HTTPStatus, heading: str = "") -> NoReturn:
+    abort(error_page(sentence, status, heading))
+
+
+def error_page(sentence: str, status: HTTPStatus, heading: str = "") -> Response:
+    """Show the error above the form that caused it, with what the visitor has typed."""
+    may_retry = status is HTTPStatus.SERVICE_UNAVAILABLE  # this attempt or an earlier one may have worked
+    page = render_template("error.html", heading=heading, error=sentence, may_retry=may_retry, typed=request.form)
+    return Response(page, status)
+
+
+def see(endpoint: str, **values: Any) -> ResponseReturnValue:
+    return redirect(url_for(endpoint, **values), HTTPStatus.SEE_OTHER)
 
 
 def with_cookie(page: ResponseReturnValue, name: str, token: str) -> Response:
@@ -115,16 +131,20 @@ def time_of(unix_ns: int) -> str:
 
 
 @app.errorhandler(SnsError)
-def show_error(error: SnsError) -> ResponseReturnValue:
-    status = STATUSES.get(error.reason, HTTPStatus.SERVICE_UNAVAILABLE)
-    is_unanswered = error.reason in (Reason.UNAVAILABLE, Reason.UNKNOWN_OUTCOME)  # an earlier call may have worked
-    return render_template("error.html", error=error, is_unanswered=is_unanswered), status
+def show_service_error(error: SnsError) -> ResponseReturnValue:
+    sentence = "Nobody has this name." if error.reason is Reason.UNKNOWN_USER else str(error)
+    return error_page(sentence, STATUSES.get(error.reason, HTTPStatus.SERVICE_UNAVAILABLE))
+
+
+@app.errorhandler(HTTPException)
+def show_http_error(error: HTTPException) -> ResponseReturnValue:
+    return render_template("error.html", heading=error.name, error=error.description), error.code or 500
 
 
 @app.get("/sign-up")
 def sign_up_form() -> ResponseReturnValue:
-    if is_account(my_name(), my_token()):
-        return redirect(url_for("home"))
+    if my_name():
+        return see("home")
     page = render_template("sign_up.html")
     return page if my_token() else with_cookie(page, "", secrets.token_urlsafe(32))
 
@@ -132,34 +152,39 @@ def sign_up_form() -> ResponseReturnValue:
 @app.post("/sign-up")
 def sign_up() -> ResponseReturnValue:
     """A visitor whose answer was lost signs up again, with the same token, and still gets the name."""
-    name = request.form["name"]
+    name = request.form["name"].strip()
     token = my_token() or request.form.get("token", "")  # a program without cookies sends its own
     if not TOKEN.fullmatch(token):
         refuse("This browser sent no token. Allow cookies, and start again at Home.", HTTPStatus.BAD_REQUEST)
     refuse_second_account(name)
     if not is_account(name, token):
         client.user(name).register(token, new=True)
-    return with_cookie(redirect(url_for("home"), HTTPStatus.SEE_OTHER), name, token)
+    return with_cookie(see("home"), name, token)
 
 
 @app.post("/sign-in")
 def sign_in() -> ResponseReturnValue:
-    name = request.form["name"]
+    name = request.form["name"].strip()
     token = request.form["token"].strip()
     refuse_second_account(name)
     if not is_account(name, token):
         refuse(f"No account has the name {name} and this token. Check both.", HTTPStatus.FORBIDDEN)
-    return with_cookie(redirect(url_for("home"), HTTPStatus.SEE_OTHER), name, token)
+    return with_cookie(see("home"), name, token)
 
 
 @app.get("/")
 def home() -> ResponseReturnValue:
     cursor = request.args.get("before", 0, type=int)
-    if not is_account(my_name(), my_token()):  # also in a new playground
-        return redirect(url_for("sign_up_form"))
     page = me().timeline_page(cursor)
-    html = render_template("home.html", page=page, is_live=not cursor, people=client.users_page(limit=50))
+    html = render_template("home.html", page=page, is_live=not cursor, people=client.users_page(limit=10))
     return with_cookie(html, my_name(), my_token())  # for another year
+
+
+@app.get("/people")
+def people() -> ResponseReturnValue:
+    prefix = request.args.get("prefix", "").strip().removeprefix("@")
+    page = client.users_page(request.args.get("after", ""), prefix=prefix, limit=50)
+    return render_template("people.html", people=page, prefix=prefix)
 
 
 @app.get("/events")
@@ -201,25 +226,24 @@ def profile(name: str) -> ResponseReturnValue:
 
 @app.get("/@<name>/<int:position>")
 def one_post(name: str, position: int) -> ResponseReturnValue:
-    return render_template("one_post.html", post=client.get_post(name, position) or abort(HTTPStatus.NOT_FOUND))
+    post = client.get_post(name, position) or abort(HTTPStatus.NOT_FOUND, "This post was deleted, or never existed.")
+    return render_template("one_post.html", post=post)
 
 
 @app.post("/post")
 def post() -> ResponseReturnValue:
-    """The form brings the key, so a post that is sent twice is stored once."""
+    """The form brings an idempotency key, so a double click or a reload stores the post once."""
     user = me()
-    text = request.form["text"]
-    key = request.form["key"]
-    position = user.post(text, key=key)
-    while user.get_post(position) is None:  # the visitor has deleted it, and has gone back to the same form
-        position = user.post(text, key=f"{key} after {position}")
-    return redirect(url_for("profile", name=my_name()), HTTPStatus.SEE_OTHER)
+    earlier = user.timeline_page(limit=1).timeline_cursor  # any new post has a higher position
+    if user.post(request.form["text"], key=request.form["key"]) <= earlier:
+        refuse("This text was posted once. To post it a second time, click Post.", HTTPStatus.CONFLICT, "Already sent")
+    return see("profile", name=my_name())
 
 
 @app.post("/delete/<int:position>")
 def delete(position: int) -> ResponseReturnValue:
     me().delete_post(position)
-    return redirect(url_for("profile", name=my_name()), HTTPStatus.SEE_OTHER)
+    return see("profile", name=my_name(), before=request.args.get("before"))
 
 
 @app.post("/@<name>/<any(follow, unfollow):action>")
@@ -229,4 +253,4 @@ def change_follow(name: str, action: str) -> ResponseReturnValue:
     except Refusal as e:
         if e.reason not in (Reason.ALREADY_FOLLOWING, Reason.NOT_FOLLOWING):  # a second click does no harm
             raise
-    return redirect(url_for("profile", name=name), HTTPStatus.SEE_OTHER)
+    return see("profile", name=name, before=request.args.get("before"))

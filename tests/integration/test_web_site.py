@@ -1,6 +1,7 @@
 """examples/web under gunicorn with two workers, in two browsers. Screenshots stay in the folder of each test."""
 
 import asyncio
+import html
 import os
 import re
 import runpy
@@ -17,10 +18,11 @@ from unittest import mock
 
 import pytest
 from flask.testing import FlaskClient
+from markupsafe import escape
 
 from tests.play.visitor import Visitor
 from tests.waiting import wait_until
-from tinysns.client import BlockingClient, BlockingTimeline, ReloadNeeded
+from tinysns.client import BlockingClient, BlockingTimeline, BlockingUser, ReloadNeeded, Unreachable
 from tinysns.local.local_cluster import LocalCluster
 from tinysns.local.ports import free_ports
 
@@ -96,10 +98,19 @@ def new_browser(cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch) -> Itera
     module["client"].close()
 
 
+def hidden_fields(page: str) -> dict[str, str]:
+    return dict(re.findall(r'name="(\w+)" type="hidden" value="(.*?)"', page))
+
+
 def sign_up_form(browser: FlaskClient, name: str) -> dict[str, str]:
     page = browser.get("/", follow_redirects=True).text
     assert "<h1>Sign up" in page
-    return dict(re.findall(r'name="(\w+)" type="hidden" value="(.*?)"', page), name=name)
+    return hidden_fields(page) | {"name": name}
+
+
+def signed_up(browser: FlaskClient, name: str) -> FlaskClient:
+    assert browser.post("/sign-up", data=sign_up_form(browser, name)).status_code == 303
+    return browser
 
 
 def is_at_home(browser: FlaskClient, name: str) -> bool:
@@ -165,26 +176,23 @@ def test_fifty_closed_tabs_leave_no_thread_or_timeline_behind(
         for visitor, tab in tabs:
             visitor.ask("Target.closeTarget", targetId=tab)
     wait_until(lambda: open_timelines(cluster) == 0, "no timeline is open", pause_seconds=0.05)
-    assert {status_of(f"{site}/@ann") for _ in range(4 * THREADS)} == {200}
+    assert {status_of(f"{site}/sign-up") for _ in range(4 * THREADS)} == {200}
 
 
 def test_errors_have_their_status_and_a_form_can_be_sent_twice(cluster: LocalCluster, site: str) -> None:
-    for _ in range(2):
+    for status in (200, 409):
         assert status_of(f"{site}/sign-up", name="cem", token="secret") == 200
-        assert status_of(f"{site}/post", "cem:secret", text="once", key="k") == 200
+        assert status_of(f"{site}/post", "cem:secret", text="once", key="k") == status
     assert status_of(f"{site}/sign-up", name="cem", token="another") == 409
     assert status_of(f"{site}/sign-up", name="<b>", token="secret") == 400
     assert status_of(f"{site}/post", "cem:secret", text="x" * 70_000, key="k") == 400
-    assert status_of(f"{site}/post", "cem:wrong", text="no", key="l") == 403
-    assert status_of(f"{site}/events", "cem:wrong") == 403
-    assert status_of(f"{site}/@nobody") == status_of(f"{site}/@cem/1") == 404
 
     async def posts() -> list[tuple[str, int]]:
         async with cluster.client() as client:
             return [(post.text, post.position) for post in (await client.author_page("cem")).posts]
 
     ((text, position),) = asyncio.run(posts())
-    assert (text, status_of(f"{site}/@cem/{position}")) == ("once", 200)
+    assert (text, status_of(f"{site}/@cem/{position}", "cem:secret")) == ("once", 200)
 
 
 def test_a_second_tab_cannot_replace_the_account(new_browser: Callable[[], FlaskClient]) -> None:
@@ -208,7 +216,7 @@ def test_sign_ups_whose_answers_are_lost_keep_their_names(new_browser: Callable[
 
 def test_a_browser_without_cookies_takes_no_name(new_browser: Callable[[], FlaskClient]) -> None:
     assert new_browser().post("/sign-up", data=sign_up_form(new_browser(), "gus")).status_code == 400
-    assert new_browser().get("/@gus").status_code == 404
+    signed_up(new_browser(), "gus")
 
 
 def test_a_sign_up_in_a_new_cluster_keeps_the_token_for_the_old_one(new_browser: Callable[[], FlaskClient]) -> None:
@@ -231,19 +239,97 @@ def test_a_visit_renews_the_cookie_and_the_saved_token_replaces_it(
     browser.delete_cookie("account")
     for name, wrong in (("ida", "wrong"), ("ida", "\u00e9"), ("ida", ""), ("unregistered", token), ("<b>", token)):
         assert browser.post("/sign-in", data={"name": name, "token": wrong}).status_code == 403
-    browser.post("/sign-in", data={"name": "ida", "token": token})
+    browser.post("/sign-in", data={"name": "ida ", "token": f" {token}"})
     assert is_at_home(browser, "ida")
 
 
-def test_the_form_of_a_deleted_post_stores_it_again(new_browser: Callable[[], FlaskClient]) -> None:
+def test_every_route_but_those_to_get_an_account_needs_one(
+    cluster: LocalCluster, new_browser: Callable[[], FlaskClient]
+) -> None:
     browser = new_browser()
-    browser.post("/sign-up", data=sign_up_form(browser, "jo"))
-    for _ in range(3):
-        for _ in range(2):
-            page = browser.post("/post", data={"text": "again", "key": "k"}, follow_redirects=True).text
-        (deletion,) = re.findall(r"/delete/\d+", page)
-        browser.post(deletion)
-    assert '<p dir="auto">again' in page
+    app = browser.application
+    app.add_url_rule("/added-later", "added_later", lambda: "private")
+    signed_up(new_browser(), "lea")
+    values = {"name": "lea", "position": 1, "action": "follow", "filename": "site.css"}
+    urls = app.url_map.bind("localhost")
+    with BlockingClient(cluster.routers) as client:
+        client.login("open")
+        for cookie in ("", "open", "open:x", "lea", "lea:wrong", "nobody:x", "<b>:x"):
+            served = set()
+            for rule in app.url_map.iter_rules():
+                for method in rule.methods:
+                    browser.set_cookie("account", cookie)
+                    url = urls.build(rule.endpoint, {name: values[name] for name in rule.arguments})
+                    response = browser.open(url, method=method, data={"text": "forged", "key": "k"}, buffered=False)
+                    response.close()
+                    if response.location != "/sign-up":
+                        served.add(rule.endpoint)
+            assert served == {"static", "sign_up_form", "sign_up", "sign_in"}, cookie
+            assert "@" not in browser.get("/sign-up").text.partition("</nav>")[0]
+        assert client.author_page("open").posts == client.following_page("open").users == ()
+
+
+def test_everybody_can_be_found(cluster: LocalCluster, new_browser: Callable[[], FlaskClient]) -> None:
+    browser, names = signed_up(new_browser(), "max"), [f"many{n:02}" for n in range(55)]
+    with BlockingClient(cluster.routers) as client:
+        for name in names:
+            client.login(name)
+    assert 'href="/people"' in browser.get("/").text
+    first = browser.get("/people?prefix=+@many").text
+    (more,) = re.findall('href="(.*?)" rel="next"', first)
+    assert re.findall(r">@(\w+)<", (first + browser.get(html.unescape(more)).text).replace(">@max<", "")) == names
+    assert "<img" not in browser.get("/people", query_string={"prefix": f'">{MARKUP}'}).text
+
+
+def test_a_form_that_is_sent_again_says_so_and_offers_a_second_post(
+    site: str, browsers: tuple[Visitor, Visitor]
+) -> None:
+    bob = browsers[1]
+    go_home(bob, site)
+    send(bob, "twice")
+    bob.see("#counts")
+    bob.value("history.back()")
+    bob.see("#state", "live")
+    bob.value("document.querySelector('main input').value = ''")
+    send(bob, "twice")
+    bob.see("h1", "Already sent")
+    bob.click("main button")
+    bob.see("#counts")
+    assert bob.texts("article p") == ["twice"] * 2
+    bob.errors.clear()  # the status 409
+
+
+def test_the_form_of_a_deleted_post_can_store_it_again(new_browser: Callable[[], FlaskClient]) -> None:
+    browser, form = signed_up(new_browser(), "jo"), {"text": "again", "key": "k"}
+    (deletion,) = re.findall(r"/delete/\d+", browser.post("/post", data=form, follow_redirects=True).text)
+    browser.post(deletion)
+    form |= hidden_fields(browser.post("/post", data=form).text)
+    assert '<p dir="auto">again' in browser.post("/post", data=form, follow_redirects=True).text
+
+
+def test_an_error_is_a_page_of_the_site_that_keeps_what_was_typed(new_browser: Callable[[], FlaskClient]) -> None:
+    browser = signed_up(new_browser(), "ned ")
+    for url in ("/@nobody", "/@ned/1", "/no-page"):
+        page = browser.get(url)
+        assert (page.status_code, "@ned<" in page.text, "log in" in page.text) == (404, True, False)
+    text = f'">{MARKUP}{"x" * 70_000}'
+    page = browser.post("/post", data={"text": text, "key": "k"})
+    assert f'value="{escape(text)}"' in page.text
+    with mock.patch.object(BlockingUser, "verify_token", side_effect=Unreachable("no quorum")):
+        page = browser.post("/post", data={"text": "later", "key": "k"})
+    assert (page.status_code, 'value="later"' in page.text, hidden_fields(page.text)) == (503, True, {"key": "k"})
+    for url in ("/sign-up", "/sign-in"):
+        assert 'value="ned"' in new_browser().post(url, data={"name": "ned", "token": "other"}).text
+
+
+def test_the_buttons_of_an_older_page_return_to_it(new_browser: Callable[[], FlaskClient]) -> None:
+    author, follower = signed_up(new_browser(), "oda"), signed_up(new_browser(), "pia")
+    for n in range(22):
+        author.post("/post", data={"text": f"number {n}", "key": "k"})
+    (older,) = re.findall(r'href="(\?before=\d+)"', author.get("/@oda").text)
+    for browser in (author, follower):
+        action = re.findall('action="(.*?)"', browser.get(f"/@oda{older}").text)[0]
+        assert browser.post(action).location == f"/@oda{older}"
 
 
 def test_a_home_page_that_may_show_deleted_posts_is_reloaded(new_browser: Callable[[], FlaskClient]) -> None:
