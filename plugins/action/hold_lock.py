@@ -28,7 +28,7 @@ _MARK = "<tinysns-lock>"  # separates our output from that of login scripts
 
 
 class ActionModule(ActionBase):
-    _VALID_ARGS = frozenset(("path", "who"))
+    _VALID_ARGS = frozenset(("path", "who", "then"))
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         result: dict[str, Any] = super().run(tmp, task_vars)
@@ -79,6 +79,8 @@ class ActionModule(ActionBase):
             threading.Thread(target=_interrupt_after, args=(playbook,), daemon=True).start()
             # `echo` fails once the connection is closed. SIGHUP is not enough, because it does not pass `su`.
             holder = f"printf %s {shlex.quote(who)} > {path}.who && while echo; do sleep 1; done"
+            if then := self._task.args.get("then"):
+                holder = f"trap : HUP; ({holder}); {then}"
             command = f"flock --wait 2 --conflict-exit-code {_BUSY} {path} sh -c {shlex.quote(holder)}"
             os.write(write_end, bytes([self._low_level_execute_command(command)["rc"]]))
         except KeyboardInterrupt:  # on its way here, Ansible has deleted its copy of the SSH password

@@ -9,4 +9,5 @@ description:
 options:
   path: {description: "The file or folder to lock, which other users cannot replace.", type: path, required: true}
   who: {description: Names this playbook in the message to others., type: str, required: true}
+  then: {description: A shell command that runs on the host when the lock ends., type: str}
 """

@@ -10,7 +10,7 @@
       ansible.builtin.import_tasks: room.yml
 
     - name: Copy the data into that folder
-      ansible.builtin.shell: umask 022 && {{ master_copy_command }} {{ master_room.path | quote }}/copy
+      ansible.builtin.command: "{{ master_copy_command }} {{ master_room.path | quote }}/copy"
       become: true
       register: master_copied
       changed_when: true

@@ -8,7 +8,7 @@
   vars:
     master_copy_folder: "{{ master_room_parent }}"
     master_no_room: >-
-      make room, or add -e backup_room=FOLDER with a folder on another disk. See "Full disks" in docs/operations.md.
+      make room, or add -e backup_room=FOLDER with a folder on another disk. See "Full disks" in docs/recovery.md.
 
 - name: Create a private folder on the host
   ansible.builtin.tempfile:
@@ -22,5 +22,6 @@
   tinysns.cluster.hold_lock:
     path: "{{ master_room.path | quote }}/."
     who: "{{ lookup('pipe', 'echo $(id -un)@$(uname -n)') }}"
+    then: rm -rf --one-file-system {{ master_room.path | quote }}  # a killed playbook must leave no copy
   become: false
   when: not ansible_check_mode
