@@ -59,6 +59,9 @@ restore_from:
 restore_replaces:
   type: raw
   description: Id of the cluster whose data `restore.yml` may replace
+retention_confirm:
+  type: raw
+  description: The retention limit, to confirm that it may delete stored posts
 rotate_until:
   type: str
   choices: [introduce, retire]

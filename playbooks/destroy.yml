@@ -1,5 +1,6 @@
 # Removes the service and ALL ITS DATA from all hosts: ansible-playbook playbooks/destroy.yml -e destroy_confirm=yes
 # It also removes the certificate authority from this machine, unless you use --limit or a host is down.
+# With --limit, it refuses to leave the other members without a quorum that has the right data.
 # A certificate authority that another inventory may use stays. So do all files that the service has not created.
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
@@ -31,15 +32,6 @@
   vars:
     destroy_left: "{{ ansible_play_hosts_all | reject('in', ansible_play_hosts) }}"  # hosts that do not answer
   tasks:
-    - name: Require a confirmation
-      ansible.builtin.assert:
-        that: destroy_confirm | default('no') | string | lower in ['yes', 'true']
-        fail_msg: >-
-          This removes every user, post and follow from {{ ansible_play_hosts | join(', ') }}; nothing was removed.
-          To confirm, add -e destroy_confirm=yes.
-        quiet: true
-      run_once: true
-
     - name: Check root access
       tinysns.cluster.check_root: {}
 

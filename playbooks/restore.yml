@@ -4,7 +4,7 @@
 - name: Check how Ansible was started
   ansible.builtin.import_playbook: parts/check_invocation.yml
   vars:
-    invocation_uses: [restore_from, restore_replaces, backup_room, tinysns_config, verify_seconds]
+    invocation_uses: [restore_from, restore_replaces, retention_confirm, backup_room, tinysns_config, verify_seconds]
 
 - name: Lock the service
   ansible.builtin.import_playbook: parts/take_lock.yml
@@ -19,12 +19,18 @@
   max_fail_percentage: 0
   vars:
     restore_path: "{{ restore_from | default('') | tinysns.cluster.local_path }}"
-    restore_is_decrypted: "{{ restore_plain_path | dirname == lookup('tinysns.cluster.temporary_folder') }}"
+    restore_is_decrypted: "{{ restore_plain_path != restore_path }}"
     restore_planned: "{{ restore_held.plan.cluster_id | default('') == restore_plan.cluster_id }}"
     restore_all_held: "{{ ansible_play_hosts | map('extract', hostvars, 'restore_held') }}"
     restore_left: "{{ restore_all_held | tinysns.cluster.interrupted_restores(restore_file.stat.checksum) }}"
     restore_absent: "{{ groups['slaves'] | difference(ansible_play_hosts) | join(', ') }}"
     restore_found: "{{ master_backup_checked.stdout | from_json }}"
+    # A line for each restore, with its first log index and its inventory. It outlasts the hosts' data and destroy.yml.
+    restore_record: "{{ cluster_home }}/pki/restores.log"
+    restore_inventory: "{{ hostvars[groups['masters'][0]].inventory_file | relpath(cluster_home) }}"
+    restore_earlier_indexes: >-
+      {{ (lookup('ansible.builtin.file', restore_record) if restore_record is file else '')
+         | regex_findall('(?m)^([0-9]+) ' ~ restore_inventory | regex_escape ~ '\r?$') }}
   tasks:
     - name: Decrypt the backup, if ansible-vault has encrypted it
       ansible.builtin.set_fact:
@@ -79,7 +85,8 @@
         tasks_from: check_backup.yml
       vars:
         master_backup_file: "{{ restore_plain_path }}"
-        master_backup_indexes: "{{ restore_all_held | map(attribute='applied_index') | list }}"
+        master_backup_indexes: >-
+          {{ restore_all_held | map(attribute='applied_index') | list + restore_earlier_indexes }}
 
     - name: Require an intact backup
       ansible.builtin.assert:
@@ -118,6 +125,17 @@
         restore_done: >-
           A restore created that cluster and was interrupted at its end. To keep the cluster, run playbooks/start.yml.
 
+    - name: Require a confirmation before the retention limit deletes posts of the backup
+      ansible.builtin.import_role:
+        name: tinysns.cluster.members
+        tasks_from: guard.yml
+      vars:
+        members_intention:
+          playbook: restore
+          hosts: "{{ ansible_play_hosts_all }}"
+          backup: "{{ restore_found }}"
+          retention_confirm: "{{ retention_confirm | default('') }}"
+
     - name: Choose the id and the first log index of the new cluster
       ansible.builtin.set_fact:
         restore_plan: "{{ restore_left.plans | first | default(restore_new, true) }}"
@@ -141,7 +159,33 @@
           /usr/local/bin/sns restore prepare --cluster {{ restore_plan.cluster_id }}
           --begin {{ restore_plan.applied_index }}
 
-    - name: Remove the decrypted copy  # after a failure, Ansible removes it as it exits
+    - name: Count the names that change their tokens
+      ansible.builtin.set_fact:
+        restore_tokens: "{{ restore_prepared | tinysns.cluster.restored_tokens }}"
+      run_once: true
+      vars:
+        restore_prepared: >-
+          {{ ansible_play_hosts | map('extract', hostvars, 'master_prepared') | selectattr('stdout', 'defined')
+             | map(attribute='stdout') | select | map('from_json') | list
+             + restore_all_held | selectattr('plan') | selectattr('plan.cluster_id', 'eq', restore_plan.cluster_id)
+             | list }}
+
+    - name: Record the first log index, so that a later restore begins beyond it
+      ansible.builtin.shell:
+        cmd: >-
+          mkdir -p {{ restore_record | dirname | quote }} &&
+          printf '%s\n' {{ (restore_plan.applied_index ~ ' ' ~ restore_inventory) | quote }}
+          >> {{ restore_record | quote }}
+      delegate_to: localhost
+      vars:
+        ansible_become: false
+        ansible_connection: local
+      run_once: true
+      register: restore_recorded
+      changed_when: false
+      failed_when: false  # a read-only folder must not block a recovery; the result says so
+
+    - name: Remove the decrypted copy  # after a failure, the lookup's watcher removes it
       ansible.builtin.file:
         path: "{{ restore_plain_path }}"
         state: absent
@@ -206,13 +250,16 @@
         msg:
           - "cluster   {{ restore_plan.cluster_id }}, {{ (restore_end.stdout | from_json).users }} users"
           - "old data  on each host: {{ restore_held.data }}/replaced-*"
-          - "next      {{ restore_again if restore_lost | length > 0 else restore_backup }}"
-          - "then      {{ restore_backup if restore_lost | length > 0 else restore_check }}"
+          - "tokens    {{ restore_tokens }}"
+          - "next      {{ restore_again if restore_lost | length > 0 else restore_check }}"
+          - "then      run playbooks/backup.yml{{ restore_unrecorded if restore_recorded.rc | default(1) else '' }}"
       run_once: true
       when: not ansible_check_mode
       vars:
         restore_lost: "{{ groups['slaves'] | difference(ansible_play_hosts) }}"
         restore_again: "run this again when {{ restore_lost | join(', ') }} can be reached; the others serve"
-        restore_backup: "run playbooks/backup.yml at once: restoring an earlier backup again could reuse positions"
+        restore_unrecorded: >-
+          . WARNING: restoring an earlier backup could reuse positions, because this restore was not recorded
+          ({{ restore_recorded.stderr | default('') }})
         restore_check: >-
           check the restored data, then remove the old data to free disk space

@@ -6,12 +6,6 @@
   max_fail_percentage: 0
   become: true
   tasks:
-    - name: Require another copy of the data to delete  # also for the hosts that exchange_members.yml cleans
-      ansible.builtin.include_role:
-        name: tinysns.cluster.members
-        tasks_from: require_source.yml
-      when: members_plan.sources | length > 0
-
     - name: Take the steps before the installation
       ansible.builtin.import_role:
         name: tinysns.cluster.members

@@ -72,6 +72,11 @@ class StandIns:
     loses_leader: bool = False  # after the first removal of a member
     source_problems: dict[str, str] = field(default_factory=dict)  # why a machine can supply no valid snapshot
     users: int = 0  # in the data that a restore finds
+    replicas: int = 0  # of the running cluster, on the machines after those of the voters
+    down: tuple[str, ...] = ()  # the hosts whose masters do not run
+    is_disputed: bool = False  # the masters report different data, and no majority
+    limit_posts: int = 0  # the installed retention limit
+    saved_limit_posts: int = 0  # what a rollback installs
     is_outdated: bool = False  # all processes need a restart
     settings: dict[str, object] = field(default_factory=dict)  # variables of the inventory
 
@@ -91,7 +96,7 @@ class StandIns:
         builder = json.dumps(
             {"release_builder": ["sh", "-c", 'echo "$0"', json.dumps(RELEASE)], "release_needs_setup": False}
         )
-        words = ("-i", str(self.folder / "hosts.yml"), "-e", builder, *arguments)
+        words = ("-i", str(self.folder / "hosts.yml"), "-e", builder, f"-ecluster_home={self.folder}", *arguments)
         variables = {f"ANSIBLE_{kind.upper()}_PLUGINS": str(PLUGINS / kind) for kind in ("callback", "connection")}
         variables |= {"STAND_IN_FOLDER": str(folder), "ANSIBLE_LOCAL_TEMP": str(self.folder / "temporary")}
         variables["ANSIBLE_REMOTE_TMP"] = str(self.folder / "modules")  # for localhost, whose user may have no home
@@ -134,8 +139,9 @@ class StandIns:
 
     def _world(self) -> dict[str, Any]:
         """Return the content of world.json. A command gets one of the `answers` if it contains its key."""
-        nodes = {f"h{n}": n for n in range(1, self.voters + 1)}
-        group = {"cluster_id": "c1", "leader": 1, "voters": [*nodes.values()], "learners": [], "down": []}
+        nodes = {f"h{n}": n for n in range(1, self.voters + self.replicas + 1)}
+        voters, learners = [*nodes.values()][: self.voters], [*nodes.values()][self.voters :]
+        group = {"cluster_id": "c1", "leader": 1, "voters": voters, "learners": learners, "down": self.down}
         status = {"leader": "h1", "masters": [{"name": name, "serving": True} | self.levels for name in nodes]}
         restore_look = {"state": "founded", "cluster_id": "c1", "users": self.users, "applied_index": 9, "plan": None}
         answers = {
@@ -145,9 +151,17 @@ class StandIns:
             "cat /run/tinysns-probe.json": {"failure": "", "longest_pause_ms": 0},
             '"compare"': "outdated: it runs another release" if self.is_outdated else "",
         }
+        facts = {f"m{n}": self._facts(n, nodes) | self.facts for n in nodes.values()}
+        survey = {
+            "status": self._status(nodes, group),
+            "data": answers["sns restore look"],
+            "limit_posts": self.limit_posts,
+        }
+        survey["saved_limit_posts"] = self.saved_limit_posts
         return {
-            "facts": {f"m{n}": self._facts(n, nodes) | self.facts for n in nodes.values()},
-            "group": group | {"hosts": nodes, "next_node": self.voters + 1},
+            "facts": facts,
+            "surveys": {machine: survey | found for machine, found in facts.items()},
+            "group": group | {"hosts": nodes, "next_node": len(nodes) + 1},
             "answers": answers,
             "broken": self.broken,
             "lost_at": self.lost_at,
@@ -156,10 +170,18 @@ class StandIns:
             "source_problems": self.source_problems,
         }
 
+    def _status(self, nodes: dict[str, int], group: dict[str, Any]) -> dict[str, Any]:
+        """Return the part of `sns status --json` that the guard reads."""
+        dispute = {"code": "data_disputed", "sentence": "the masters differ"} if self.is_disputed else None
+        listed = [{"name": name, "node": node} for name, node in nodes.items()]
+        shared = group | {"serving": True, "listed": listed, "data_cause": dispute}
+        masters = [shared | one | {"role": "leader" if one["node"] == 1 else "follower"} for one in listed]
+        return {"masters": [one for one in masters if one["name"] not in self.down]}
+
     def _facts(self, node: int, nodes: dict[str, int]) -> dict[str, Any]:
         """Return what describe_host.py would print on the machine of this node."""
         members = {
-            name: {"node": n} | {key: f"{_address(n)}:{port}" for key, port in PORTS.items()}
+            name: {"node": n, "votes": n <= self.voters} | {key: f"{_address(n)}:{port}" for key, port in PORTS.items()}
             for name, n in nodes.items()
         }
         tls = self.settings.get("tinysns_mutual_tls", False)

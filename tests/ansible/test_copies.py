@@ -6,6 +6,7 @@ The host is this machine. Its `sns` checks no room, so only the playbooks protec
 import json
 import os
 import re
+import signal
 import sqlite3
 import subprocess
 import sys
@@ -18,6 +19,7 @@ import yaml
 
 from tests.ansible.playbook import BIN, REPOSITORY, Outcome, play
 from tests.ansible.test_playbooks import only_room, with_another_sns
+from tests.lab.service import wait_until
 from tinysns.domain import levels
 from tinysns.domain.events import DataDiffers
 from tinysns.domain.positions import index_after_restore
@@ -81,7 +83,8 @@ class Host:
         (self.folder / "master.toml").write_text(f'data = "{self.data}"\nreserve_mb = {reserve_mb}\n')
 
     def words(self, playbook: str) -> tuple[str, ...]:
-        return str(self.folder / playbook), "-i", str(self.folder / "hosts.yml"), "-e", only_room(self.room)
+        home = f"-ecluster_home={self.folder}"
+        return str(self.folder / playbook), "-i", str(self.folder / "hosts.yml"), "-e", only_room(self.room), home
 
     def run(self, playbook: str, *arguments: str) -> Outcome:
         return play(*self.words(playbook), *arguments)
@@ -206,6 +209,28 @@ def test_an_encrypted_backup_reaches_the_host_decrypted_and_leaves_no_copy(
     assert ("checksum right" in said, f"{vault} is damaged" in said) == (True, True), "the host has compared the upload"
     files = [Path(folder, name) for folder, _, names in os.walk(host.folder) for name in names]
     assert [file for file in files if file.read_bytes() == host.made.read_bytes()] == [host.made]
+
+
+@pytest.mark.parametrize("ending", [signal.SIGKILL, pytest.param(signal.SIGHUP, marks=pytest.mark.tier("long"))])
+def test_no_decrypted_copy_outlives_a_killed_restore(host: Host, ending: signal.Signals) -> None:
+    vault, password = encrypt(host)
+    plays, note = yaml.safe_load((host.folder / "restore.yml").read_text()), host.folder / "note"
+    end = host.folder / "end"  # Ansible's workers have their own process groups
+    tell = f"echo {{{{ restore_plain_path }}}} > {note}.new; mv {note}.new {note}"
+    plays[-1]["tasks"][1:] = [{"shell": f"{tell}; until [ -e {end} ]; do sleep 0.1; done"}]
+    (host.folder / "restore.yml").write_text(yaml.safe_dump(plays))
+    variables = dict.fromkeys(("ANSIBLE_LOCAL_TEMP", "ANSIBLE_REMOTE_TMP"), str(host.folder / "temporary"))
+    variables["ANSIBLE_CONFIG"] = str(REPOSITORY / "ansible.cfg")
+    command = (BIN / "ansible-playbook", *host.words("restore.yml"), f"-erestore_from={vault}", password)
+    with subprocess.Popen(command, env=os.environ | variables, stdin=subprocess.DEVNULL, process_group=0) as playbook:
+        try:
+            wait_until(note.exists, lambda: "the backup is decrypted")
+            plain = Path(note.read_text().strip())
+            assert (plain.read_bytes(), plain.parent.stat().st_mode & 0o077) == (host.made.read_bytes(), 0)
+        finally:
+            os.killpg(playbook.pid, ending)
+            end.touch()
+    wait_until(lambda: not plain.parent.exists(), lambda: f"{plain} is removed", 30)
 
 
 @pytest.mark.usefixtures("each_ansible")

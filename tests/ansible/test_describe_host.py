@@ -47,6 +47,20 @@ def host(tmp_path: Path) -> Host:
     return Host(tmp_path)
 
 
+def test_the_survey_has_the_installed_and_the_saved_limit(host: Host) -> None:
+    host.program.SNS = ("sh", "-c", """echo '{"asked": "'"$*"'"}'""", "sns")
+    config = host.folder / "master.toml"
+    config.write_text(f"retention_posts = 5\n{config.read_text()}")
+    with tarfile.open(host.folder / "previous.tar", "w") as tar:
+        tar.add(config)
+    config.write_text(config.read_text().replace("= 5", "= 0"))
+    survey = host.program.survey_facts()
+    assert (survey["limit_posts"], survey["saved_limit_posts"], [*survey["members"]]) == (0, 5, ["c"])
+    assert json.dumps(survey).startswith('{"status": {"asked": "status --json"}, "data": {"asked": "restore look"}')
+    (host.folder / "tinysns-slave.service").unlink()
+    assert (host.program.survey_facts()["limit_posts"], host.program.survey_facts()["founded"]) == (None, "")
+
+
 def test_the_facts_describe_an_installed_service(host: Host) -> None:
     (host.folder / "cluster.json").write_text('{"cluster_id": "c1", "node": 3}')
     certificates.make(host.folder / "tls", "c.master")

@@ -313,9 +313,10 @@ def test_a_dry_run_makes_no_certificates(tmp_path: Path) -> None:
 
 @pytest.mark.usefixtures("each_ansible")
 def test_destroy_asks_first(tmp_path: Path) -> None:
-    outcome = play("playbooks/destroy.yml", "-i", str(inventory(tmp_path)))
-    assert outcome.status != 0
-    assert "To confirm, add -e destroy_confirm=yes." in outcome.prose
+    run = StandIns(tmp_path, voters=3, masters="123", users=2).run("playbooks/destroy.yml")
+    assert (run.outcome.status, run.machines(DELETION), run.machines('"stopped"')) == (2, set(), set())
+    assert "(2 users and 7 posts) from h1, h2, h3" in run.outcome.errors
+    assert "To confirm, add -e destroy_confirm=yes." in run.outcome.errors
 
 
 @pytest.mark.usefixtures("each_ansible")

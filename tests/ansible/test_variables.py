@@ -25,7 +25,14 @@ OF_ONE_PLAYBOOK = {
     "backup": {"backup_folder", "backup_room", "tinysns_config"},
     "collect_logs": {"collect_logs_folder", "collect_logs_since"},
     "destroy": {"destroy_confirm", "pki_folder", *settings.OF_DESTROY},
-    "restore": {"restore_from", "restore_replaces", "backup_room", "tinysns_config", "verify_seconds"},
+    "restore": {
+        "restore_from",
+        "restore_replaces",
+        "retention_confirm",
+        "backup_room",
+        "tinysns_config",
+        "verify_seconds",
+    },
     "start": {"verify_seconds"},
     "verify": {"verify_seconds"},
     "status": set(),
@@ -34,6 +41,7 @@ OF_ONE_PLAYBOOK = {
 OF_PREFLIGHT = {
     *settings.specifications(),
     *("move_hosts", "remove_hosts", "replace_discard", "replace_host", "skip_unreachable", "verify_seconds"),
+    "retention_confirm",
 }
 USED = OF_ONE_PLAYBOOK | {
     "deploy": OF_PREFLIGHT,

@@ -1,4 +1,4 @@
-"""Posts fill all disks, and the section "Full disks" of docs/operations.md leads out."""
+"""Posts fill all disks, and the section "Full disks" of docs/recovery.md leads out."""
 
 import json
 import re
@@ -52,6 +52,9 @@ def test_a_cluster_that_posts_have_filled_is_read_backed_up_and_freed(
     backup = play("playbooks/backup.yml", "-e", f"backup_folder={tmp_path}").succeeded().prose
     count = int(disposable.on("h1", "sns-sql 'SELECT count(*) FROM posts'"))
     assert f"posts {count}" in backup
-    play("deploy.yml", "-e", json.dumps({"master_retention_posts": count // 3})).succeeded()
+    deploy = ("deploy.yml", "-e", json.dumps({"master_retention_posts": count // 3}))
+    refused = play(*deploy)
+    assert (refused.changed, f"{count - count // 3:,} of {count:,} posts" in refused.errors) == ({}, True)
+    play(*deploy, "-e", re.search(r"retention_confirm=\d+", refused.errors)[0]).succeeded()
     assert on_h1("sns post ann accepted").endswith("status 0\n")
     assert count // 3 < len(disposable.on("h1", "sns timeline bob --json | cut -c 1-20").splitlines()) < count // 2

@@ -145,13 +145,14 @@ def upgrade_and_roll_back(service: Service, load: Load, hosts: str, newer: Path)
 
 
 def restore(service: Service, hosts: str, backup: Path) -> None:
-    given = {"restore_from": str(backup)} | from_facts(NAMES - USED["restore"])
+    given = {"restore_from": str(backup), "cluster_home": str(backup.parents[1])} | from_facts(NAMES - USED["restore"])
     playbook = ("playbooks/restore.yml", "-i", hosts, "-e", json.dumps(given))
     refused = play(*playbook)
     assert "-e restore_replaces=" in refused.prose
     assert (refused.status != 0, refused.changed) == (True, {})
     service.on_all(f"sudo systemctl stop {SLAVE}; sudo find {DATA}/tinysns -mindepth 1 -delete")
-    assert "playbooks/backup.yml at once" in play(*playbook).succeeded().prose
+    assert "no old data shows" in play(*playbook).succeeded().prose
     service.healthy()
     first_index = index_after_restore(backups.check(backup).applied_index)
     assert int(service.on("h1", "sns-sql 'SELECT installed_index FROM meta'")) == first_index
+    assert service.on("h1", f"sudo stat -c %a {DATA}/tinysns/state {DATA}/tinysns/log").split() == ["700", "700"]

@@ -161,7 +161,7 @@ def test_the_only_copy_is_restored_from_a_backup(disposable: Service, tmp_path: 
         step = diagnosed("h1", Code.ONLY_COPY_DAMAGED)
         assert "see 'Corrupt files'" in step.text
         step.look()
-        options = f"restore_from={backup} restore_replaces={cluster}"
+        options = f"restore_from={backup} restore_replaces={cluster} cluster_home={tmp_path}"
         play("playbooks/restore.yml", *alone, "-e", options).succeeded()
         service.healthy(seconds=30)
         assert_has_the_post(service, "h1")

@@ -13,8 +13,10 @@ from pathlib import Path
 import pytest
 import raftnode
 
+from plugins.filter.restored_tokens import restored_tokens
 from tests.master.test_founding import Interrupted, settings
 from tests.router.support import free_address
+from tests.storage.edits import run_script
 from tests.storage.logs import DAY_TICKS, EXPIRY_TICKS, entry, lose_first_page, lower_level, ticks
 from tinysns.cli import host_backup
 from tinysns.domain import levels
@@ -56,6 +58,7 @@ def host_with_posts(folder: Path, cluster_id: str = OLD) -> MasterSettings:
 def backup(tmp_path: Path) -> Path:
     host, file = host_with_posts(tmp_path / "first"), tmp_path / "backup.db"
     assert backups.make(host.data / "state", file, AGE, 0.0) == Contents(OLD, AGE, 2, 1, 1)
+    assert file.stat().st_mode & 0o777 == 0o600
     return file
 
 
@@ -158,7 +161,7 @@ def test_a_damaged_host_is_replaced_when_it_is_named(tmp_path: Path, backup: Pat
     (host.data / "state/current").write_text("nowhere\n")
     (host.data / ROLLED_BACK).write_text("said its peers\n")
     assert (host_data(host).state, host_data(host).users) == ("damaged", -1)
-    assert restoring.count_posts(host) == -1
+    assert restoring.count_posts(host) == {"posts": -1}
     restore(host, backup, "unknown")
     assert posts(host) == ["hello"]
     assert founding.membership(host).cluster_id == NEW
@@ -171,15 +174,34 @@ def test_posts_that_cannot_be_counted_prevent_no_restore(
     monkeypatch.setattr(host_backup, "host_settings", lambda *_: host)
     monkeypatch.setattr(os, "geteuid", lambda: 1)  # root would change the groups of this process
     assert host_backup.restore(tmp_path, "look", "", 0, None)["posts"] == 1
-    assert restoring.count_posts(settings(tmp_path)) == 0
-    assert backup_file.read_summary(backup) == backup_file.Summary(OLD, 2, 1)
+    assert restoring.count_posts(settings(tmp_path)) == {"posts": 0}
+    assert backup_file.read_summary(backup) == backup_file.Summary(OLD, 2, 1, 0)
     for name in ("posts", "post_keys"):
         lose_first_page(layout.database_in_force(host.data / "state"), name)
-    assert (restoring.count_posts(host), host_data(host).users) == (-1, 2)
+    assert (restoring.count_posts(host), host_data(host).users) == ({"posts": -1}, 2)
     restore(host, backup, OLD)
     for name in ("posts", "post_keys"):
         lose_first_page(backup, name)
-    assert backup_file.read_summary(backup) == backup_file.Summary(OLD, 2, None)
+    assert backup_file.read_summary(backup) == backup_file.Summary(OLD, 2, None, 0)
+
+
+def test_a_restore_counts_the_names_whose_tokens_change(tmp_path: Path) -> None:
+    def registered(name: str, **tokens: str) -> MasterSettings:
+        host = host_with_posts(tmp_path / name)
+        rows = ", ".join(f"('{user}', x'{token}')" for user, token in tokens.items())
+        run_script(layout.database_in_force(host.data / "state"), f"INSERT INTO accounts VALUES {rows}")
+        return host
+
+    then = registered("then", same="01", rotated="02", revoked="03")
+    now = registered("now", same="01", rotated="04", later="05")
+    backups.make(then.data / "state", file := tmp_path / "backup.db", AGE, 0.0)
+    assert restoring.compare_tokens(now) is None
+    restoring.prepare(now, file, NEW, 0)
+    held = {"applied_index": AGE, "tokens": restoring.compare_tokens(now)}
+    stale = {"applied_index": 1, "tokens": {"older": 0, "lost": 0}}
+    assert re.findall(r"\d+", restored_tokens([stale, {}, held])) == ["2", "1"]
+    restore(now, file, OLD)
+    assert "no old data" in restored_tokens([{"tokens": restoring.compare_tokens(now)}])
 
 
 def test_the_commands_in_the_manual_undo_a_restore(tmp_path: Path, backup: Path) -> None:
@@ -195,8 +217,8 @@ def test_the_commands_in_the_manual_undo_a_restore(tmp_path: Path, backup: Path)
     restore(host, backup, OLD)
     backups.end(host.data)
 
-    manual = (Path(__file__).parents[2] / "docs/operations.md").read_text()
-    commands = "\n".join(re.findall(r"(?m)^    (.*)", manual.partition("### Undo a restore")[2].partition("###")[0]))
+    manual = (Path(__file__).parents[2] / "docs/recovery.md").read_text()
+    commands = "\n".join(re.findall(r"(?m)^    (.*)", manual.partition("## Undo a restore")[2].partition("##")[0]))
     commands = commands.replace("/srv/data/tinysns", str(host.data)).replace("sudo ", "")
     commands = commands.replace("/usr/local/bin/sns", f"{shlex.quote(sys.executable)} -m tinysns.cli")
     printed = json.loads(subprocess.check_output(("sh", "-ec", commands), env=os.environ | {"HOME": str(tmp_path)}))

@@ -86,7 +86,7 @@ def _check_data(wish: Wish, hosts: Mapping[str, Host]) -> None:
             f"{listed(empty)} have no data, and replace.yml needs more than half of the masters with theirs. If they"
             " are new, run playbooks/start.yml, and deploy to all hosts. If their disks are not mounted, mount them."
             " Otherwise, restore a backup, or the data of a remaining host, into a new cluster:"
-            " see 'Backups' in docs/operations.md."
+            " see 'Quorum lost for good' in docs/recovery.md."
             " To delete all data instead, run ansible-playbook playbooks/destroy.yml -e destroy_confirm=yes"
         )
     if empty and any(host.members for host in hosts.values()):

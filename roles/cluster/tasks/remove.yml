@@ -9,5 +9,15 @@
   vars:
     cluster_purpose: destroy
 
+- name: Require a confirmation, and a quorum of any members that stay
+  ansible.builtin.import_role:
+    name: tinysns.cluster.members
+    tasks_from: guard.yml
+  vars:
+    members_intention:
+      playbook: destroy
+      hosts: "{{ ansible_play_hosts_all }}"
+      destroy_confirm: "{{ destroy_confirm | default('') }}"
+
 - name: Remove the service
   ansible.builtin.import_tasks: uninstall.yml

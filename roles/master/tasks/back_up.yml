@@ -26,7 +26,7 @@
         fail_msg: >-
           Nothing was backed up, because every host that serves has corrupt data. {{ master_corruptions | join('. ') }}.
           If `sudo dmesg` shows read errors, repair the disks first. Otherwise, see "Corrupt backups" in
-          docs/operations.md.
+          docs/recovery.md.
         quiet: true
       run_once: true
 

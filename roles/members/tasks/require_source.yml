@@ -1,8 +1,8 @@
-# Fails unless a member that stays can supply a valid snapshot. Run it before the steps of a plan that deletes data.
+# A part of guard.yml. Fails unless one of `members_sources`, which stay, can supply a valid snapshot.
 - name: Announce the check of the remaining data
   ansible.builtin.debug:
     msg: >-
-      Before any data is deleted, one of {{ members_plan.sources | map(attribute='host') | join(', ') }} must pass the
+      Before any data is deleted, one of {{ members_sources | map(attribute='host') | join(', ') }} must pass the
       integrity check, which reads its whole database.
   run_once: true
 
@@ -18,7 +18,7 @@
         "$(unit 'ExecStart=\([^ ]*\).*')" -B -c {{ lookup('ansible.builtin.file', 'check_source.py') | quote }} \
         "$config/master.toml" {{ '--serves' if item.serves else '' }} {{ '--needs-room' if item.needs_room else '' }} \
         {{ '--only-voter' if item.is_only_voter else '' }}
-  loop: "{{ members_plan.sources }}"
+  loop: "{{ members_sources }}"
   loop_control:
     index_var: members_turn
     label: "{{ item.host }}"

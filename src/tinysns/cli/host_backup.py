@@ -26,7 +26,7 @@ def back_up(config: Path, file: Path, at_least_index: int) -> dict[str, object]:
     try:
         found = backups.make(master.data / "state", file, at_least_index, _CATCH_UP_SECONDS, reserve_bytes(master))
         if os.geteuid() == 0:  # the owner of the folder fetches the file
-            os.chown(file, file.parent.stat().st_uid, -1)
+            os.chown(file, file.parent.stat().st_uid, -1, follow_symlinks=False)
     except (StateError, OSError, apsw.Error) as e:
         raise click.ClickException(str(e)) from None
     return asdict(found)
@@ -58,7 +58,9 @@ def restore(config: Path, phase: str, cluster_id: str, begin_index: int, file: P
         elif phase == "end":
             backups.end(master.data)
         # Counting reads a whole index, which must not prolong the phases in which the service is down.
-        counted = {"posts": restoring.count_posts(master)} if phase == "look" else {}
+        counted: dict[str, object] = {}
+        if phase in ("look", "prepare"):
+            counted = {**restoring.count_posts(master), "tokens": restoring.compare_tokens(master)}
         return asdict(restoring.host_data(master)) | {"data": str(master.data)} | counted
     except (CannotStart, StateError, OSError, apsw.Error) as e:
         raise click.ClickException(str(e)) from None

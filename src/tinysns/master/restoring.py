@@ -12,7 +12,7 @@ is moved, never deleted. Data with users is moved only if the operator names its
 """
 
 import json
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -27,7 +27,9 @@ from tinysns.storage import backups
 from tinysns.storage.disk import replace_durably, sync_folder
 from tinysns.storage.layout import database_in_force
 from tinysns.storage.recovery import checked_log
-from tinysns.storage.schema import StateError, connect, read_applied_index
+from tinysns.storage.schema import StateError, connect, connect_unchanging, read_applied_index, read_retention
+
+_UNREADABLE = (StateError, apsw.Error, OSError, UnicodeDecodeError)  # SQLite's message can quote a corrupt schema
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,16 +52,40 @@ def host_data(settings: MasterSettings) -> HostData:
     return HostData(state, cluster_id, *_extent(settings.data / "state"), backups.plan(settings.data))
 
 
-def count_posts(settings: MasterSettings) -> int:
-    """Return the number of stored posts, or -1 if they cannot be read. The master may be running."""
-    try:
-        path = database_in_force(settings.data / "state")
-        if path is None:
-            return 0
+def count_posts(settings: MasterSettings) -> dict[str, int]:
+    """Return the number of stored `posts`, or -1 if they cannot be read, and their `limit_posts` if it can."""
+    found = {"posts": -1}
+    with suppress(*_UNREADABLE):
+        if (path := database_in_force(settings.data / "state")) is None:
+            return {"posts": 0}
         with checked_log(path), closing(connect(path, read_only=True)) as database:
-            return int(database.execute("SELECT count(*) FROM posts").get)
-    except (StateError, apsw.Error, OSError, UnicodeDecodeError):  # SQLite's message can quote a corrupt schema
-        return -1
+            found["posts"] = database.execute("SELECT count(*) FROM posts").get
+            found["limit_posts"] = read_retention(database)[-1]
+    return found
+
+
+def compare_tokens(settings: MasterSettings) -> dict[str, int] | None:
+    """Count the names that the prepared backup gives an `older` token, and those whose registration is `lost`.
+
+    Return None unless this host has readable old data with users. The master may be running.
+    """
+    now = host_data(settings)
+    if now.plan is None or now.plan.cluster_id == now.cluster_id or now.users <= 0:
+        return None
+    with suppress(*_UNREADABLE):
+        path = database_in_force(settings.data / "state")
+        assert path is not None
+        with (
+            checked_log(path),
+            closing(connect(path, read_only=True)) as current,
+            closing(connect_unchanging(backups.prepared_database(settings.data))) as backup,
+        ):
+            older = kept = 0
+            for name, token in backup.execute("SELECT name, token_sha256 FROM accounts"):
+                newer = current.execute("SELECT token_sha256 FROM accounts WHERE name = ?", (name,)).get
+                older, kept = older + (newer != token), kept + (newer is not None)
+            return {"older": older, "lost": current.execute("SELECT count(*) FROM accounts").get - kept}
+    return None
 
 
 def prepare(settings: MasterSettings, backup: Path, cluster_id: str, begin_index: int) -> None:
@@ -115,5 +141,5 @@ def _extent(folder: Path) -> tuple[int, int]:
             return 0, 0
         with checked_log(path), closing(connect(path, read_only=True)) as database:
             return int(database.execute("SELECT count(*) FROM users").get), read_applied_index(database)
-    except (StateError, apsw.Error, OSError, UnicodeDecodeError):
+    except _UNREADABLE:
         return -1, 0

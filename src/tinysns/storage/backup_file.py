@@ -43,6 +43,7 @@ class Summary:
     cluster_id: str | None
     users: int | None
     posts: int | None
+    limit_posts: int | None  # its retention limit, as in schema.py
 
 
 def seal(path: Path) -> None:
@@ -93,6 +94,7 @@ def read_summary(path: Path) -> Summary:
         read("SELECT CAST(max(cluster_id) AS TEXT) FROM meta"),
         read("SELECT count(*) FROM users"),
         read("SELECT count(*) FROM posts"),
+        read("SELECT CAST(limit_posts AS INTEGER) FROM meta"),
     )
 
 
