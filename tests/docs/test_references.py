@@ -76,7 +76,7 @@ def test_make_targets_commands_and_options_exist(page: str) -> None:
 @pytest.mark.git
 def test_messages_and_comments_name_pages_and_sections_that_exist() -> None:
     named = set(re.findall(r"""(?:['"]([A-Z][\w ]+)\\?['"] (?:in|of) )?(docs/[\w-]+\.md)""", sources(":!*.md")))
-    assert ("Full disks", "docs/operations.md") in named
+    assert ("Full disks", "docs/recovery.md") in named
     assert [page for _, page in named if page not in PAGES] == []
     assert [name for name, page in named if name and f"# {name}\n" not in (ROOT / page).read_text()] == []
 

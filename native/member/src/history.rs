@@ -30,7 +30,7 @@ use crate::member::Member;
 
 /// The reason in `Action::DropLink` if the leader has not committed the entry that differs.
 pub const LACKS_AN_APPLIED_ENTRY: &str =
-    "it leads without an entry that this master has applied; if it repeats, see old copies in docs/operations.md";
+    "it leads without an entry that this master has applied; if it repeats, see old copies in docs/recovery.md";
 
 /// A fingerprint has this many bytes from each end of an entry. They include its time stamp and its first ticket.
 const FINGERPRINT_END_BYTES: usize = 32;

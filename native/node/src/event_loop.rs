@@ -222,7 +222,7 @@ impl Running {
         let sentence = format!(
             "the leader, member #{leader}, lacks entry {index}, which this master has applied. Another master has lost \
              data, and acknowledged posts may exist only here. First save them with `sudo /usr/local/bin/sns backup \
-             FILE` on this host, and read \"Disks put back from a copy\" in docs/operations.md"
+             FILE` on this host, and read \"Disks put back from a copy\" in docs/recovery.md"
         );
         self.this.log.mark_diverged(&sentence);
         fail_stop(&sentence)

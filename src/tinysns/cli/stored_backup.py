@@ -48,5 +48,5 @@ def salvage(source: Path, file: Path) -> dict[str, object]:
         if losses.rebuilt_users:
             click.echo(f"sns: rebuilt {losses.rebuilt_users:,} of the users from their posts and follows", err=True)
         lost = ", ".join(losses.incomplete_tables)
-        click.echo(f"sns: rows of {lost} may be lost or changed; see 'Corrupt backups' in docs/operations.md", err=True)
+        click.echo(f"sns: rows of {lost} may be lost or changed; see 'Corrupt backups' in docs/recovery.md", err=True)
     return summary

@@ -114,7 +114,7 @@ class Problems:
         short = sorted(self.short_peers | {self._name} if counts else self.short_peers)
         if not short or 2 * len(short) < len(voters):
             return ""
-        return f"the disks of {', '.join(short)} are nearly full; see 'Full disks' in docs/operations.md"
+        return f"the disks of {', '.join(short)} are nearly full; see 'Full disks' in docs/recovery.md"
 
     def contact(self, leader: int, fetching: bool) -> None:
         """Update the known leader, and whether this member is fetching a snapshot of the state.

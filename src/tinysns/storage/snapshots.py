@@ -22,7 +22,7 @@ from tinysns.storage.views import Source, Views
 
 _OTHER_SNAPSHOT = (
     "the data of its sender may be corrupt, so wait for the next snapshot. If those of all masters are rejected,"
-    " see 'Corrupt backups' in docs/operations.md"
+    " see 'Corrupt backups' in docs/recovery.md"
 )
 
 
