@@ -63,7 +63,7 @@ class Host:
         return host_backup.back_up(self.folder, self.room / name, 0)["posts"]
 
     def during_the_copy(self, action: Callable[[], object]) -> None:
-        self.on_look = lambda: any(self.room.glob("*.db")) and action()
+        self.on_look = lambda: any(self.room.glob("*.db-journal")) and action()
 
     def _used_bytes(self) -> int:
         counted = self.state if self.has_second_disk else self.folder

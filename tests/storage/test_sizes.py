@@ -17,7 +17,7 @@ AUTHORS = [f"user{n}" for n in range(10)]
 
 def stated() -> dict[int, int]:
     """Return the bytes on disk, by the bytes of the text."""
-    section = PAGE.read_text().partition("### Disk space")[2].partition("\n#")[0]
+    section = PAGE.read_text().partition("## Disk space")[2].partition("\n#")[0]
     rows = re.findall(r"^\| (\d+) \| (\d+) \|$", section.replace(",", ""), re.MULTILINE)
     return {int(text): int(disk) for text, disk in rows}
 
