@@ -53,7 +53,7 @@ class CrowdCluster(Local):
     def back_up(self) -> dict[str, float]:
         """Make a backup on a standby, and delete it. Return what it contained."""
         file = self.local.folder / "backup.db"
-        contents = json.loads(self._sns(self.standby().name, "backup", file))
+        contents = json.loads(self._sns(self.standby().name, "backup", "--at-least=1", file))  # as backup.yml does
         file.unlink()
         return {name: contents[name] for name in ("users", "follows", "posts")}
 

@@ -102,7 +102,7 @@ def test_root_needs_no_sudo(tmp_path: Path) -> None:
 
 
 def test_the_copy_after_a_lost_quorum_works_with_a_sudo_password(tmp_path: Path) -> None:
-    section = (REPOSITORY / "docs/operations.md").read_text().partition("### Quorum lost for good")[2]
+    section = (REPOSITORY / "docs/recovery.md").read_text().partition("## Quorum lost for good")[2]
     command = re.findall(r"(?m)^ +(ssh .*)", section)[0]
     options = f"{' '.join(ssh_to('h1')[1:-1])} -o User=guest"
     as_guest = "".join(

@@ -4,7 +4,8 @@ from contextlib import closing
 
 import pytest
 
-from tests.storage.logs import CLUSTER, entry, lose_first_page
+from tests.storage.logs import CLUSTER, entry, lose_first_page, lower_level
+from tinysns.domain import levels
 from tinysns.domain.writes import Command, Login, Post
 from tinysns.storage import backups, drafts, replay
 from tinysns.storage.schema import connect_unchanging
@@ -38,6 +39,24 @@ def test_all_entries_are_applied_once_and_timelines_reload_from_the_uncommitted_
     texts, losses, doubtful = salvage()
     assert (texts, doubtful) == (["post 3", "post 4"], [(4, 5)])
     assert (losses.incomplete_tables, losses.log_term, losses.log_problem) == ([], 5, "")
+
+
+@pytest.mark.parametrize("level", [levels.NEWEST - 1, levels.NEWEST])
+def test_a_backup_without_an_index_has_the_unapplied_entries_and_keeps_its_level(tmp_path, monkeypatch, level):
+    with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
+        machine.apply(STORED, 2)
+    if level < levels.NEWEST:
+        lower_level(tmp_path / "state", level)
+    index, data = entry(3, Command(7, 3, Post("ann", ("acknowledged",))))
+    monkeypatch.setattr(replay, "_read", lambda *_: (5, [(index, 5, False, data)]))
+    (tmp_path / "log").mkdir()
+    (tmp_path / "log/1.raftlog").write_text("entries")
+    found = backups.make(tmp_path / "state", file := tmp_path / "whole.db", 0, 0)
+    assert (found.posts, found.log_term, backups.check(file, full=True).posts) == (1, 5, 1)
+    with closing(connect_unchanging(file)) as database:
+        assert database.execute("SELECT level, user_version FROM meta, pragma_user_version").get == (level, level)
+    assert file.stat().st_mode & 0o777 == 0o600
+    assert backups.make(tmp_path / "state", tmp_path / "applied.db", 2, 0).posts == 0
 
 
 def test_a_log_that_leaves_a_gap_is_not_applied(salvage):

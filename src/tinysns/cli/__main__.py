@@ -176,7 +176,7 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
 
 
 @main.command()
-@click.option("--at-least", default=0, metavar="INDEX", help="Wait until this host has applied this log index.")
+@click.option("--at-least", default=0, metavar="INDEX", help="Wait for this log index, and copy no unapplied entries.")
 @click.option("--verify", is_flag=True, help="Verify FILE's checksum and integrity instead.")
 @click.option("--full", is_flag=True, help="With --verify, also check each index and value, which is much slower.")
 @click.option(
@@ -187,7 +187,7 @@ def watch(port: int | None, routers: tuple[str, ...]) -> None:
 )
 @click.argument("file", type=click.Path(path_type=Path))
 def backup(at_least: int, verify: bool, full: bool, salvage: Path | None, file: Path) -> None:
-    """Back up this host's database to FILE, and print a summary.
+    """Back up this host's database and log to FILE, and print a summary.
 
     Run it as root on a cluster host; the service keeps running. playbooks/backup.yml runs it on a standby and fetches
     the file. --verify works on any machine, and --salvage on Linux and macOS. Neither modifies its input.

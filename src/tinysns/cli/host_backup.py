@@ -29,6 +29,9 @@ def back_up(config: Path, file: Path, at_least_index: int) -> dict[str, object]:
             os.chown(file, file.parent.stat().st_uid, -1, follow_symlinks=False)
     except (StateError, OSError, apsw.Error) as e:
         raise click.ClickException(str(e)) from None
+    if isinstance(found, backups.ReplayedContents) and found.log_problem:
+        sentence = "the last acknowledged writes may be missing, which are only in this master's log"
+        click.echo(f"sns: {sentence}: {found.log_problem}", err=True)
     return asdict(found)
 
 

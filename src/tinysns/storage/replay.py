@@ -1,4 +1,4 @@
-"""Complete the salvaged copy of a master's own database from the Raft log beside it.
+"""Complete a copy of a master's own database from the Raft log beside it.
 
 A master acknowledges writes before SQLite commits them (state.py), so after a crash the last ones are only in the log.
 The stored commit index can lag, so the replay takes all entries. Those of a deposed leader may have been replaced on
@@ -16,7 +16,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TypeAlias
 
-from tinysns.domain import levels
 from tinysns.domain.writes import Effect, Outcome, Post
 from tinysns.storage.drafts import folder_beside
 from tinysns.storage.entries import decode_entry
@@ -27,7 +26,6 @@ from tinysns.storage.schema import (
     connect,
     read_applied_index,
     read_cluster_id,
-    write_level,
     write_lost_entries,
 )
 from tinysns.storage.session_rows import write_sessions
@@ -43,8 +41,8 @@ class _UnusableLog(Exception):
     pass
 
 
-def replay(source: Path, draft: Path, losses: Losses, level: int) -> Losses:
-    """Apply the entries that `draft`, a copy of `source` at this level, lacks. Raise StateError or OSError.
+def replay(source: Path, draft: Path, losses: Losses) -> Losses:
+    """Apply the entries that `draft`, a copy of `source` at its level, lacks. Raise StateError or OSError.
 
     A `source` outside a data folder, such as a backup, has no log. The estimates grow only by refused posts.
     """
@@ -67,7 +65,7 @@ def replay(source: Path, draft: Path, losses: Losses, level: int) -> Losses:
     (folder / INCOMING).mkdir()
     draft.rename(folder / INCOMING / DATABASE)
     path = put_in_force(folder, folder / INCOMING, applied_index)
-    effects = _apply(path, cluster_id, level, entries, {*losses.incomplete_tables})
+    effects = _apply(path, cluster_id, entries, {*losses.incomplete_tables})
     path.rename(draft)
     return _with_refusals(losses, effects)
 
@@ -91,17 +89,15 @@ def _read(log: Path, copy: Path, after_index: int) -> tuple[int, _Entries]:
         raise _UnusableLog(str(e)) from e
 
 
-def _apply(path: Path, cluster_id: str, level: int, entries: _Entries, incomplete_tables: set[str]) -> list[Effect]:
+def _apply(path: Path, cluster_id: str, entries: _Entries, incomplete_tables: set[str]) -> list[Effect]:
     writes, last_index = [(index, data) for index, _, _, data in entries if data], entries[-1][0]
-    with closing(connect(path, read_only=False)) as database, database:
-        database.execute("UPDATE meta SET level = ?", (level,))  # the outcomes of writes depend on it
-        if incomplete_tables & _SESSION_TABLES:
+    if incomplete_tables & _SESSION_TABLES:
+        with closing(connect(path, read_only=False)) as database, database:
             write_sessions(database, _sessions_before(writes, entries[0][0] - 1))
     with closing(StateMachine.open(path.parent.parent, cluster_id)) as state:
         effects = state.apply(writes, last_index)
     with closing(connect(path, read_only=False)) as database:
         database.execute("PRAGMA journal_mode = DELETE").fetchall()
-        write_level(database, levels.NEWEST)
         if doubtful := [index for index, _, is_committed, _ in entries if incomplete_tables or not is_committed]:
             write_lost_entries(database, doubtful[0], last_index)  # clients may have seen other results there
     return effects
