@@ -101,14 +101,14 @@ def refuse_second_account(name: str) -> None:
         refuse(f"You are signed in as {my_name()}. For another account, use a private window.", HTTPStatus.CONFLICT)
 
 
-def refuse(sentence: str, status: HTTPStatus, heading: str = "") -> NoReturn:
-    abort(error_page(sentence, status, heading))
+def refuse(sentence: str, status: HTTPStatus) -> NoReturn:
+    abort(error_page(sentence, status))
 
 
-def error_page(sentence: str, status: HTTPStatus, heading: str = "") -> Response:
+def error_page(sentence: str, status: HTTPStatus) -> Response:
     """Show the error above the form that caused it, with what the visitor has typed."""
     may_retry = status is HTTPStatus.SERVICE_UNAVAILABLE  # this attempt or an earlier one may have worked
-    page = render_template("error.html", heading=heading, error=sentence, may_retry=may_retry, typed=request.form)
+    page = render_template("error.html", error=sentence, may_retry=may_retry, typed=request.form)
     return Response(page, status)
 
 
@@ -235,9 +235,8 @@ def post() -> ResponseReturnValue:
     """The form brings an idempotency key, so a double click or a reload stores the post once."""
     user = me()
     earlier = user.timeline_page(limit=1).timeline_cursor  # any new post has a higher position
-    if user.post(request.form["text"], key=request.form["key"]) <= earlier:
-        refuse("This text was posted once. To post it a second time, click Post.", HTTPStatus.CONFLICT, "Already sent")
-    return see("profile", name=my_name())
+    is_repeated = user.post(request.form["text"], key=request.form["key"]) <= earlier
+    return see("profile", name=my_name(), repeated=1 if is_repeated else None)
 
 
 @app.post("/delete/<int:position>")

@@ -180,9 +180,9 @@ def test_fifty_closed_tabs_leave_no_thread_or_timeline_behind(
 
 
 def test_errors_have_their_status_and_a_form_can_be_sent_twice(cluster: LocalCluster, site: str) -> None:
-    for status in (200, 409):
+    for _ in range(2):
         assert status_of(f"{site}/sign-up", name="cem", token="secret") == 200
-        assert status_of(f"{site}/post", "cem:secret", text="once", key="k") == status
+        assert status_of(f"{site}/post", "cem:secret", text="once", key="k") == 200
     assert status_of(f"{site}/sign-up", name="cem", token="another") == 409
     assert status_of(f"{site}/sign-up", name="<b>", token="secret") == 400
     assert status_of(f"{site}/post", "cem:secret", text="x" * 70_000, key="k") == 400
@@ -292,19 +292,16 @@ def test_a_form_that_is_sent_again_says_so_and_offers_a_second_post(
     bob.see("#state", "live")
     bob.value("document.querySelector('main input').value = ''")
     send(bob, "twice")
-    bob.see("h1", "Already sent")
-    bob.click("main button")
-    bob.see("#counts")
-    assert bob.texts("article p") == ["twice"] * 2
-    bob.errors.clear()  # the status 409
+    bob.see("#notice")
+    assert bob.texts("article p") == ["twice"]
 
 
-def test_the_form_of_a_deleted_post_can_store_it_again(new_browser: Callable[[], FlaskClient]) -> None:
+def test_the_form_of_a_deleted_post_says_that_it_stores_nothing(new_browser: Callable[[], FlaskClient]) -> None:
     browser, form = signed_up(new_browser(), "jo"), {"text": "again", "key": "k"}
     (deletion,) = re.findall(r"/delete/\d+", browser.post("/post", data=form, follow_redirects=True).text)
     browser.post(deletion)
-    form |= hidden_fields(browser.post("/post", data=form).text)
-    assert '<p dir="auto">again' in browser.post("/post", data=form, follow_redirects=True).text
+    page = browser.post("/post", data=form, follow_redirects=True).text
+    assert ("already sent" in page, '<p dir="auto">again' in page) == (True, False)
 
 
 def test_an_error_is_a_page_of_the_site_that_keeps_what_was_typed(new_browser: Callable[[], FlaskClient]) -> None:
