@@ -70,7 +70,7 @@ def test_a_kept_cluster_keeps_its_voters_and_readers(tmp_path: Path) -> None:
 
 @pytest.mark.seconds
 def test_a_kept_cluster_gets_all_its_ports_again_or_names_the_one_that_is_taken(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def addresses() -> list[str]:
         with playground._cluster(playground.Setup(3, 1, "hw2", tmp_path)) as cluster:
@@ -84,15 +84,14 @@ def test_a_kept_cluster_gets_all_its_ports_again_or_names_the_one_that_is_taken(
     monkeypatch.setattr(playground, "_USUAL_PORTS", (router, master))
     first = addresses()
     assert addresses() == first
-    with playground._claim((router, master)), pytest.raises(CannotStart, match=f"port {router},.*another playground"):
-        addresses()
-    tls_port = kept_ports.port_of(first[0])
-    with socket.create_server(("127.0.0.1", tls_port)):
-        with pytest.raises(CannotStart, match=f"port {tls_port},.*delete {tmp_path / kept_ports.FILE}"):
-            addresses()
-        (tmp_path / kept_ports.FILE).unlink()
+    with playground._claim((router, master)):
         second = addresses()
+    assert f"Port {router} is in use" in capsys.readouterr().out
     assert addresses() == second != first
+    tls_port = kept_ports.port_of(second[0])
+    with socket.create_server(("127.0.0.1", tls_port)):
+        assert second[0] not in addresses()
+    assert f"Port {tls_port} is in use" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("name", ["pki/ca.key", "router.toml", "h2.log", "ports.json"])

@@ -1,6 +1,5 @@
 """The ports of a playground with --keep, which stay the same so that running programs find it again."""
 
-import os
 import socket
 from collections.abc import Mapping
 from pathlib import Path
@@ -27,20 +26,14 @@ def load(folder: Path) -> dict[str, LocalHost] | None:
         raise CannotStart(f"{folder / FILE} is corrupt: {e}; delete it to get new ports") from e
 
 
-def check_free(folder: Path, hosts: Mapping[str, LocalHost]) -> None:
-    """Raise CannotStart if another program listens on a port of these hosts."""
+def first_taken(hosts: Mapping[str, LocalHost]) -> int | None:
+    """Return a port of these hosts on which another program listens."""
     for port in (port_of(address) for host in hosts.values() for address in host.addresses):
         try:
             socket.create_server(("127.0.0.1", port)).close()
-        except OSError as e:
-            raise taken(folder, port, os.strerror(e.errno or 0)) from e
-
-
-def taken(folder: Path, port: int, reason: str) -> CannotStart:
-    return CannotStart(
-        f"cannot use port {port}, which the cluster in {folder} had before: {reason}; stop the program that uses it,"
-        f" or delete {folder / FILE} to get new ports, and restart your programs"
-    )
+        except OSError:
+            return port
+    return None
 
 
 def port_of(address: str) -> int:

@@ -120,7 +120,9 @@ def _cluster(setup: Setup) -> Iterator[LocalCluster]:
             hosts, readers = _size(setup, folder)
             _check_resources(folder, hosts + readers)
             _check_unused(folder, hosts + readers)
-            earlier = kept_ports.load(folder) if _holds_cluster(folder) else None
+            kept = kept_ports.load(folder) if _holds_cluster(folder) else None
+            taken_port = stack.enter_context(_reclaim(kept)) if kept else None
+            earlier = None if taken_port else kept
             if not earlier:  # another cluster has another CA, and gRPC prints each failed handshake of its clients
                 skip_some_ports()
             cluster = LocalCluster(
@@ -140,22 +142,22 @@ def _cluster(setup: Setup) -> Iterator[LocalCluster]:
         with cluster:
             if keep is None:
                 cluster.delete_at_end(folder)
-            elif earlier:  # only now, because the folder's lock gives the better error if this playground runs already
-                stack.enter_context(_reclaim(folder, cluster.hosts))
             else:
                 kept_ports.save(folder, cluster.hosts)
+            if taken_port:
+                print(f"Port {taken_port} is in use, so the cluster gets new ports; restart your programs.", flush=True)
             yield cluster
 
 
 @contextmanager
-def _reclaim(folder: Path, hosts: Mapping[str, LocalHost]) -> Iterator[None]:
-    """Keep other playgrounds from the ports of these hosts, even while a host is off. Raise CannotStart."""
-    kept_ports.check_free(folder, hosts)
+def _reclaim(hosts: Mapping[str, LocalHost]) -> Iterator[int | None]:
+    """Keep other playgrounds from the ports of these hosts, even while a host is off, or provide one that is taken."""
+    if taken_port := kept_ports.first_taken(hosts):
+        yield taken_port
+        return
     router, master, peers = map(kept_ports.port_of, (hosts["h1"].router, hosts["h1"].master, hosts["h1"].peers))
     with _claim((router, master)) as claimed, hold_block_of(peers):
-        if not claimed:
-            raise kept_ports.taken(folder, router, "another playground has it")
-        yield
+        yield None if claimed else router
 
 
 def _holds_cluster(folder: Path) -> bool:
