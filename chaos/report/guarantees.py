@@ -1,7 +1,7 @@
 """Lists the guarantees that a run checks, with how much data each check had."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from chaos.checks.timelines import Finding
 from chaos.records.counts import counted
@@ -40,7 +40,7 @@ def checks(run: Run) -> list[Check]:
     faults = counted(len(run.measured), "fault")
     met = f"; posts were in flight at {in_flight} of {faults}" if seen.probes and run.measured else ""
     posts, watched = _count(delivered.acknowledged, "post"), counted(record.watched, "process", "processes")
-    return [
+    found = [
         Check(
             "every acknowledged post arrives once and in order, at every reader",
             "every acknowledged post arrives once and in order",
@@ -98,6 +98,7 @@ def checks(run: Run) -> list[Check]:
             "a page of posts from a master; runs before 0.7.0 read none",
         ),
     ]
+    return found if run.plan.steps else [replace(check, needs="a run that starts") for check in found]
 
 
 def _first_few(findings: Iterable[str], count: int) -> str:

@@ -57,6 +57,7 @@ def test_a_plan_is_read_as_editors_save_it(tmp_path: Path, encoding: str) -> Non
         *("", "[]", '{"steps": 3}', '{"seed": 1, "window_seconds": 1, "steps": [{}]}'),
         *(make_plan(5, 1, seconds).to_json() for seconds in (float("nan"), float("inf"), -1)),
         make_plan(5, 1, 2).to_json().replace("0.25", "NaN"),
+        make_plan(5, 0, 2).to_json(),
     ],
 )
 def test_an_invalid_plan_is_refused_in_one_sentence(tmp_path: Path, content: str) -> None:
