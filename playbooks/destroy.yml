@@ -44,7 +44,7 @@
       ansible.builtin.import_role:
         name: tinysns.cluster.pki
         tasks_from: remove.yml
-      when: ansible_limit is not defined and destroy_left | length == 0
+      when: ansible_limit is not defined and destroy_left | length == 0 and members_verdict.voters | length == 0
 
     - name: Show the result
       ansible.builtin.debug:
@@ -69,4 +69,9 @@
         destroy_ca: >-
           {{ 'removed' if pki_ca is changed and not pki_ca.kept else 'not removed: other inventories may use it' }}
         destroy_again: "run this again when {{ destroy_left | join(', ') }} can be reached: the data is still there"
-        destroy_deploy: deploy.yml creates an empty cluster; your backups are untouched
+        destroy_deploy: >-
+          {{ destroy_members if members_verdict.wiped else 'the other hosts keep the cluster' if members_verdict.voters
+             else 'deploy.yml creates an empty cluster; your backups are untouched' }}
+        destroy_members: >-
+          {{ members_verdict.wiped | join(', ') }} is still a member: rebuild it with playbooks/replace.yml, or deploy
+          with remove_hosts

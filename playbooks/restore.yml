@@ -25,12 +25,9 @@
     restore_left: "{{ restore_all_held | tinysns.cluster.interrupted_restores(restore_file.stat.checksum) }}"
     restore_absent: "{{ groups['slaves'] | difference(ansible_play_hosts) | join(', ') }}"
     restore_found: "{{ master_backup_checked.stdout | from_json }}"
-    # A line for each restore, with its first log index and its inventory. It outlasts the hosts' data and destroy.yml.
+    # scripts/check_backup describes this file. It outlasts the hosts' data and destroy.yml.
     restore_record: "{{ cluster_home }}/pki/restores.log"
     restore_inventory: "{{ hostvars[groups['masters'][0]].inventory_file | relpath(cluster_home) }}"
-    restore_earlier_indexes: >-
-      {{ (lookup('ansible.builtin.file', restore_record) if restore_record is file else '')
-         | regex_findall('(?m)^([0-9]+) ' ~ restore_inventory | regex_escape ~ '\r?$') }}
   tasks:
     - name: Decrypt the backup, if ansible-vault has encrypted it
       ansible.builtin.set_fact:
@@ -85,8 +82,8 @@
         tasks_from: check_backup.yml
       vars:
         master_backup_file: "{{ restore_plain_path }}"
-        master_backup_indexes: >-
-          {{ restore_all_held | map(attribute='applied_index') | list + restore_earlier_indexes }}
+        master_backup_indexes: "{{ restore_all_held | map(attribute='applied_index') | list }}"
+        master_backup_options: ["--restores={{ restore_record }}", "--inventory={{ restore_inventory }}"]
 
     - name: Require an intact backup
       ansible.builtin.assert:
@@ -174,7 +171,8 @@
       ansible.builtin.shell:
         cmd: >-
           mkdir -p {{ restore_record | dirname | quote }} &&
-          printf '%s\n' {{ (restore_plan.applied_index ~ ' ' ~ restore_inventory) | quote }}
+          printf '%s %s %s\n' {{ restore_plan.applied_index }}
+          {{ restore_found.cluster_id | default('-', true) | quote }} {{ restore_inventory | quote }}
           >> {{ restore_record | quote }}
       delegate_to: localhost
       vars:
@@ -252,14 +250,15 @@
           - "old data  on each host: {{ restore_held.data }}/replaced-*"
           - "tokens    {{ restore_tokens }}"
           - "next      {{ restore_again if restore_lost | length > 0 else restore_check }}"
-          - "then      run playbooks/backup.yml{{ restore_unrecorded if restore_recorded.rc | default(1) else '' }}"
+          - "positions {{ restore_unrecorded if restore_recorded.rc | default(1) else restore_positions }}"
       run_once: true
       when: not ansible_check_mode
       vars:
         restore_lost: "{{ groups['slaves'] | difference(ansible_play_hosts) }}"
         restore_again: "run this again when {{ restore_lost | join(', ') }} can be reached; the others serve"
+        restore_positions: recorded in {{ cluster_home }}/pki/restores.log; keep that file for the next restore
         restore_unrecorded: >-
-          . WARNING: restoring an earlier backup could reuse positions, because this restore was not recorded
-          ({{ restore_recorded.stderr | default('') }})
+          WARNING: not recorded ({{ restore_recorded.stderr | default('') }}), so run playbooks/backup.yml at once:
+          restoring an earlier backup could reuse positions
         restore_check: >-
           check the restored data, then remove the old data to free disk space

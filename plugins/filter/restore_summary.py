@@ -21,6 +21,10 @@ _value:
 
 _NO_ID = (None, "", "unknown")
 _NO_CHECKSUM = "none, so changes to the file go unnoticed: it was edited, or is of release 0.7.0 or earlier"
+_INEXACT = (
+    "after so many restores, positions exceed what a JSON number holds exactly. If this cluster is only for drills,"
+    " uninstall it, and delete its lines from pki/restores.log"
+)
 
 
 def restore_summary(backup: Mapping[str, Any], hosts: Mapping[str, Mapping[str, Any]]) -> list[str]:
@@ -40,6 +44,8 @@ def restore_summary(backup: Mapping[str, Any], hosts: Mapping[str, Mapping[str, 
         newest_first = sorted((hosts[name] for name in names), key=lambda held: -held["applied_index"])
         cluster = f"cluster {cluster_id}" if cluster_id else "no cluster"
         lines.append(f"replaces  {_counts(*newest_first)} of {cluster} on {', '.join(names)}")
+    if not backup.get("is_exact", True):
+        lines.append(f"WARNING   {_INEXACT}")
     return lines
 
 

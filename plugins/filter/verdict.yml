@@ -10,4 +10,4 @@ DOCUMENTATION:
 
 RETURN:
   _value:
-    description: The confirmed C(losses) and the C(sources) to check; or only C(refused), with the reason.
+    description: The confirmed C(losses), the C(sources) to check, C(wiped) and C(voters); or only C(refused).

@@ -3,6 +3,8 @@
 import json
 import re
 import shutil
+import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,10 +13,11 @@ import pytest
 from plugins.plugin_utils.members.guard import NO_LIMIT, Change, Consent, Contents, Health, check
 from plugins.plugin_utils.members.intentions import verdict
 from plugins.plugin_utils.members.model import Refused
+from tests.ansible.playbook import REPOSITORY
 from tests.ansible.stand_ins import DELETION, SOURCE_CHECK, Run, StandIns
 from tests.storage.edits import run_script
-from tests.storage.logs import empty_backup
-from tinysns.domain.positions import RESTORE_GAP_ENTRIES
+from tests.storage.logs import CLUSTER, empty_backup
+from tinysns.domain.positions import MAX_EXACT_INDEX, RESTORE_GAP_ENTRIES
 
 POSTS = Contents(3, 500)
 
@@ -37,9 +40,9 @@ def refusal(change: Change, health: Health, contents: Contents = POSTS, consent:
     [
         (change("abcd", "abcd", wiped="d"), "abcd", "", ""),
         (change("abcd", "abcd", wiped="cd"), "abcd", "", "remove_hosts=c,d"),
-        (change("abcd", "abcd", wiped="d"), "abd", "", "Start c"),
+        (change("abcd", "abcd", wiped="d"), "abd", "", "Start or replace c"),
         (change("abcd", "abcd", wiped="d"), "abc", "", ""),
-        (change("abc", "abc", wiped="r"), "ar", "", "Start b, c"),  # the replica can have the best copy
+        (change("abc", "abc", wiped="r"), "ar", "", "Start or replace b, c"),  # the replica can have the best copy
         (change("abcd", "abcd", wiped="d"), "abcd", "c", "replace_host=c"),
         (change("abcd", "abcd", wiped="d"), "abcd", "d", ""),
         (change("abc", "c"), "abc", "c", "replace_host=c"),
@@ -111,6 +114,14 @@ def test_a_limit_that_deletes_posts_needs_its_own_number(
         assert all(f"{500 - limit} of 500 posts" in text for text in (said, loss))
 
 
+def test_the_limit_of_a_voter_does_not_count_while_it_is_rebuilt() -> None:
+    intended = change("abc", "abc", rebuilt="c")
+    intended = replace(intended, installed_limits=limits("10 10 -"), wanted_limits=limits("- - -"))
+    assert "first deploy the highest" in refusal(intended, Health(frozenset("ab")))
+    same = replace(intended, installed_limits=limits("10 10 ?"), wanted_limits=limits("10 10 10"))
+    assert refusal(same, Health(frozenset("ab")), replace(POSTS, limit_posts=10)) == ""
+
+
 def destroy(hosts: str, inventory: str, lists: dict[str, str], *, serving: str = "", fresh: str = "") -> str:
     """`lists`: the members that each reachable host with data lists. `fresh`: the reachable hosts without data."""
 
@@ -145,6 +156,7 @@ def test_members_count_although_they_are_stopped_unreachable_or_not_in_the_inven
     assert "0 of 4 voters" in destroy("d", "abcd", four)
     assert "0 of 4 voters" in destroy("d", "abcd", {"d": "abcd"})
     assert "2 of 4 voters" in destroy("cd", "cd", four, serving="abcd")
+    assert "cannot check the data" in destroy("d", "d", four, serving="abcd")
 
 
 # Each acts on h4 of four voters, or lowers the limit to 2 of 7 posts: (arguments, the inventory, its first change).
@@ -209,3 +221,17 @@ def test_a_restore_asks_before_its_posts_expire_and_begins_beyond_the_last_resto
     runs = [restore("-eretention_confirm=1") for _ in range(2)]
     first, second = (int(re.search(r"--begin (\d+)", str(run.commands))[1]) for run in runs)
     assert second == first + RESTORE_GAP_ENTRIES
+
+
+@pytest.mark.seconds
+def test_restores_through_another_inventory_count_unless_they_would_use_up_the_positions(tmp_path: Path) -> None:
+    def begin(*lines: str) -> tuple[int, bool]:
+        (log := tmp_path / "restores.log").write_text("".join(f"{line}\r\n" for line in lines))
+        command = (sys.executable, REPOSITORY / "scripts/check_backup", "--json", f"--restores={log}")
+        found = json.loads(subprocess.check_output((*command, "--inventory=my hosts.yml", backup)))
+        return found["first_index"] - RESTORE_GAP_ENTRIES, found["is_exact"]
+
+    backup = empty_backup(tmp_path)
+    assert begin("5 other my hosts.yml", "9 other drill.yml") == (5, True)
+    assert begin(f"7 {CLUSTER} moved.yml", f"{MAX_EXACT_INDEX} {CLUSTER} drill.yml") == (7, True)
+    assert begin(f"{MAX_EXACT_INDEX} other my hosts.yml") == (MAX_EXACT_INDEX, False)

@@ -147,6 +147,7 @@ EXPECTED = {
             "checksum_cause": CAUSE,
             "recent_repairs": 61,
             "repair_cause": CAUSE,
+            "retention_posts": 40,
         }
     ],
     "slaves": [

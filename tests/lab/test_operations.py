@@ -43,7 +43,7 @@ def test_no_playbook_takes_the_quorum_or_decides_a_dispute(disposable: Service, 
     destroy = ("playbooks/destroy.yml", "-e", "destroy_confirm=yes", "--limit")
     assert "remove_hosts=h3,h4" in refusal(*destroy, "h3,h4")
     with disposable.changed("h3", f"systemctl stop {SLAVE}", f"systemctl start {SLAVE}"):
-        assert "Start h3" in refusal(*destroy, "h4")
+        assert "Start or replace h3" in refusal(*destroy, "h4")
     disposable.on("h1", "sns login edited && sns post edited right")
     for host in ("h1", "h2"):
         disposable.on(host, "until sns-sql 'SELECT author FROM posts' | grep -qx edited; do sleep 0.1; done")

@@ -91,7 +91,7 @@ def _require_quorum(change: Change, health: Health) -> None:
     if _is_majority(remaining, change.voters):
         return
     wiped, down = sorted(change.wiped - change.rebuilt), sorted(change.voters - remaining - change.wiped)
-    ways = [f"Start {listed(down)} first: `sns status` says how."] if down else []
+    ways = [f"Start or replace {listed(down)} first: `sns status` says how."] if down else []
     if wiped:
         ways.append(
             f"To shrink the cluster, take {listed(wiped)} out of the inventory's groups, and run deploy.yml with"
@@ -118,8 +118,8 @@ def _require_right_data(change: Change, health: Health) -> None:
     if not _is_majority(right, change.voters):
         raise Refused(
             f"Nothing was changed, because the data of {listed(sorted(wrong))} differs from the majority's, and only"
-            f" {len(right)} of {len(change.voters)} voters would have the right data. With the old inventory, first run"
-            f" {replace_command(sorted(wrong))} -e replace_discard=yes"
+            f" {len(right)} of {len(change.voters)} voters would have the right data. Before any change of the"
+            f" inventory, run {replace_command(sorted(wrong))} -e replace_discard=yes"
         )
 
 
@@ -130,10 +130,9 @@ def _is_majority(some: Collection[str], voters: Collection[str]) -> bool:
 def _wiped_posts(change: Change, contents: Contents, consent: Consent) -> list[str]:
     hosts = listed(change.uninstalled)
     if hosts and not consent.may_uninstall:
-        loss = f"all its data ({contents})" if change.is_total else "its files, but no post of a remaining cluster,"
+        loss = f" and all its data ({contents})" if change.is_total else ""
         raise Refused(
-            f"This removes the service and {loss} from {hosts}; nothing was removed. To confirm, add"
-            " -e destroy_confirm=yes."
+            f"This removes the service{loss} from {hosts}; nothing was removed. To confirm, add -e destroy_confirm=yes."
         )
     return [f"delete {contents} from {hosts}"] if change.is_total else []
 
@@ -149,10 +148,13 @@ def _expired_posts(change: Change, contents: Contents, consent: Consent) -> list
     else:
         loss = f"the oldest {contents.posts - limit:,} of {contents.posts:,} posts"
     if consent.limit_posts != str(limit):
+        fix = "Correct the setting"
+        if limit < max(change.wanted_limits.values()):
+            fix = "That limit would apply only midway, so first deploy the highest one to all voters"
         raise Refused(
             f"Nothing was changed, because the retention limit would drop to {limit:,} (the highest"
-            f" master_retention_posts of the voters), which permanently deletes {loss}. Correct the setting, or confirm"
-            f" the deletion with -e retention_confirm={limit}"
+            f" master_retention_posts of the voters), which permanently deletes {loss}. {fix}, or confirm the deletion"
+            f" with -e retention_confirm={limit}"
         )
     return [f"delete {loss}, because the retention limit drops to {limit:,}"]
 
@@ -163,9 +165,10 @@ def _lowest_limit(change: Change) -> float:
     While the voters restart, each runs with its installed or its wanted limit.
     """
     installed = change.installed_limits
-    wanted = {name: limit for name, limit in change.wanted_limits.items() if name in change.voters}
+    staying = change.voters - change.rebuilt  # a rebuilt voter has no vote for a while
+    wanted = {name: limit for name, limit in change.wanted_limits.items() if name in staying}
     if not wanted:
         return NO_LIMIT
     meanwhile = max(min(limit, installed.get(name, limit)) for name, limit in wanted.items())
-    is_unchanged = change.voters >= change.voters_before and meanwhile == max(installed.get(name, 0) for name in wanted)
+    is_unchanged = staying >= change.voters_before and meanwhile == max(installed.get(name, 0) for name in wanted)
     return max(wanted.values()) if is_unchanged else meanwhile

@@ -20,6 +20,11 @@ Facts = Mapping[str, Any]
 Surveys = Mapping[str, Facts]  # by host name
 Intention = Mapping[str, Any]  # the variable members_intention: see roles/members/tasks/guard.yml
 
+_NO_SOURCE = (
+    "Nothing was changed, because this machine cannot check the data of any member that stays. Use an inventory with"
+    " all members, and --limit, and check that you can become root on them."
+)
+
 
 def needs_survey(intention: Intention, hostvars: HostVars, groups: Groups) -> bool:
     """Whether anything can be at stake. A typical deploy spares the time."""
@@ -32,7 +37,7 @@ def needs_survey(intention: Intention, hostvars: HostVars, groups: Groups) -> bo
 
 
 def verdict(intention: Intention, hostvars: HostVars, groups: Groups, results: Sequence[Facts]) -> dict[str, Any]:
-    """Return `refused`, or else the confirmed `losses`, and the `sources` of which one must be valid."""
+    """Return `refused`, or else the confirmed `losses`, the `sources` of which one must be valid, and the members."""
     playbook, hosts, surveys = intention["playbook"], intention["hosts"], _surveys(results)
     seen = {name: hostvars[name]["cluster_seen"] for name in hosts if "cluster_seen" in hostvars[name]}
     ids = [intention.get("plan", {}).get("cluster"), *(one["cluster"] for one in (*seen.values(), *surveys.values()))]
@@ -40,6 +45,8 @@ def verdict(intention: Intention, hostvars: HostVars, groups: Groups, results: S
     masters = _masters(surveys, cluster)
     health, contents, sources = _health(masters), _contents(surveys, cluster), []
     voters, installed = frozenset(groups.get("masters", ())), _limits(surveys, "limit_posts")
+    for name in installed.keys() & masters.keys():  # a master that has yet to restart runs with an older limit
+        installed[name] = min(installed[name], _limit(masters[name].get("retention_posts", 0)))
     if playbook == "deploy":
         change, sources = _deploy(intention["plan"], hostvars, groups, installed), intention["plan"]["sources"]
     elif playbook == "destroy":
@@ -54,9 +61,12 @@ def verdict(intention: Intention, hostvars: HostVars, groups: Groups, results: S
         contents = Contents(backup["users"], backup["posts"], _limit(backup["limit_posts"]))
     consent = Consent(is_true(intention.get("destroy_confirm")), str(intention.get("retention_confirm")))
     try:
-        return {"losses": guard.check(change, health, contents, consent), "sources": sources}
+        losses = guard.check(change, health, contents, consent)
     except Refused as e:
         return {"refused": str(e)}
+    if playbook == "destroy" and change.wiped and not sources:
+        return {"refused": _NO_SOURCE}
+    return {"losses": losses, "sources": sources, "wiped": sorted(change.wiped), "voters": sorted(change.voters)}
 
 
 def _deploy(plan: Facts, hostvars: HostVars, groups: Groups, installed: Mapping[str, float]) -> Change:

@@ -3,7 +3,8 @@
 - name: Check the backup file
   ansible.builtin.command:
     argv: >-
-      {{ [ansible_playbook_python, role_path ~ '/../../scripts/check_backup', '--json', master_backup_file]
+      {{ [ansible_playbook_python, role_path ~ '/../../scripts/check_backup', '--json']
+         + master_backup_options | default([]) + [master_backup_file]
          + master_backup_indexes | default([]) | map('string') | list }}
   delegate_to: localhost
   vars:

@@ -95,6 +95,7 @@ class MasterState:
     checksum_cause: Problem | None = None
     recent_repairs: int = 0
     repair_cause: Problem | None = None
+    retention_posts: int = 0  # the setting that it runs with
 
     @property
     def has_wrong_data(self) -> bool:
