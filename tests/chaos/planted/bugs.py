@@ -266,9 +266,9 @@ def store_other_time(right: Right, self: Ledger, write: Write, position: int, at
 
 
 @bug("master", f"{_REPLICA}.__init__")
-def refuse_after_restart(right: Right, self: Replica, *arguments: object) -> None:
+def refuse_after_restart(right: Right, self: Replica, *arguments: object, **options: Any) -> None:
     """Refuse clients after a restart, until the last window is over. The full read would wait for two minutes."""
-    right(self, *arguments)
+    right(self, *arguments, **options)
     if is_successor("master"):
         self._locked(LAST_WORDS)
         _when(lambda: _is_recorded("traffic over"), lambda: self._locked(""))
