@@ -48,6 +48,7 @@ OWN_NAMES = {
         # Releases up to 0.6.0 call an upload backup.db. That name is missing here, because operators use it as well.
         rf"({_ANSIBLES_DRAFT})?\.tinysns-upload{_SQLITE}",
         r"\.tinysns-draft-[0-9a-f]{32}(\.db|\.db-journal)?",
+        r"\.tinysns-draft-[0-9a-f]{32}\.d" + _WHOLE,
         r"(cluster\.json|invitation\.json|incarnation)\.new",
         "incarnation",
         r"cluster\.json|invitation\.json",
