@@ -8,7 +8,8 @@ from tests.storage.logs import CLUSTER, entry, lose_first_page, lower_level
 from tinysns.domain import levels
 from tinysns.domain.writes import Command, Login, Post
 from tinysns.storage import backups, drafts, replay
-from tinysns.storage.schema import connect_unchanging
+from tinysns.storage.layout import database_in_force
+from tinysns.storage.schema import StateError, connect_unchanging
 from tinysns.storage.state import StateMachine
 
 STORED = [entry(1, Command(7, 1, Login("ann"))), entry(2, Command(7, 2, Login("bob")))]
@@ -57,6 +58,26 @@ def test_a_backup_without_an_index_has_the_unapplied_entries_and_keeps_its_level
         assert database.execute("SELECT level, user_version FROM meta, pragma_user_version").get == (level, level)
     assert file.stat().st_mode & 0o777 == 0o600
     assert backups.make(tmp_path / "state", tmp_path / "applied.db", 2, 0).posts == 0
+
+
+def test_a_backup_fails_with_an_unusable_log_unless_its_master_has_moved_on(tmp_path, monkeypatch):
+    def read_compacted(*_):
+        machine.apply([entry(3, Command(7, 3, Login("cid")))], 3)
+        machine.close()
+        return 5, [(4, 5, True, None)]
+
+    with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
+        machine.apply(STORED, 2)
+    (tmp_path / "log").mkdir()
+    (tmp_path / "log/0000000000000001.raftlog").write_text("not a log" * 100)
+    with pytest.raises(StateError, match="--salvage"):
+        backups.make(tmp_path / "state", file := tmp_path / "backup.db", 0, 0)
+    assert not file.exists()
+    assert backups.salvage(database_in_force(tmp_path / "state"), tmp_path / "salvaged.db")[0].users == 2
+
+    machine = StateMachine.open(tmp_path / "state", CLUSTER)
+    monkeypatch.setattr(replay, "_read", read_compacted)
+    assert backups.make(tmp_path / "state", file, 0, 0).users == 2
 
 
 def test_a_log_that_leaves_a_gap_is_not_applied(salvage):
