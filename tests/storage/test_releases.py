@@ -44,26 +44,33 @@ def test_a_state_of_an_earlier_release_opens_twice(release: str, host: str, tmp_
 
 @pytest.mark.parametrize("release", releases.RELEASES)
 def test_a_backup_of_an_earlier_release_restores_whole_and_can_be_salvaged(release: str, tmp_path: Path) -> None:
-    releases.unpack(release, tmp_path)
-    with closing(sqlite3.connect(database_in_force(tmp_path / "h1/data/state"))) as database:
-        database.execute("VACUUM INTO ?", (str(backup := tmp_path / "backup.db"),))  # as these releases make one
+    backup, is_stored = tmp_path / "backup.db", release in releases.WITH_BACKUP
+    if is_stored:
+        releases.unpack_backup(release, backup)
+    else:
+        releases.unpack(release, tmp_path)
+        with closing(sqlite3.connect(database_in_force(tmp_path / "h1/data/state"))) as database:
+            database.execute("VACUUM INTO ?", (str(backup),))  # as these releases make one
     salvaged, losses = backups.salvage(backup, tmp_path / "salvaged.db")
     assert (salvaged.posts > 0, losses.incomplete_tables) == (True, [])
-    assert backups.prepare(tmp_path, backup, "new", 0) == replace(salvaged, has_checksum=False)
+    assert backups.prepare(tmp_path, backup, "new", 0) == replace(salvaged, has_checksum=is_stored)
     backups.begin(tmp_path, tmp_path / "state")
     with closing(StateMachine.open(tmp_path / "state", "new")) as machine:
         machine.check()
 
 
-def test_a_stored_backup_with_a_checksum_verifies_and_restores_whole(tmp_path: Path) -> None:
-    releases.unpack_backup("0.8.0", backup := tmp_path / "backup.db")
+@pytest.mark.parametrize(
+    ("release", "answers", "counts"), [("0.8.0", "0.8.0-backup", (46, 200, 651)), ("0.10.0", "0.10.0", (11, 28, 282))]
+)
+def test_a_stored_backup_with_a_checksum_verifies_and_restores_whole(release, answers, counts, tmp_path) -> None:
+    releases.unpack_backup(release, backup := tmp_path / "backup.db")
     contents = backups.check(backup)
-    assert (contents.users, contents.follows, contents.posts, contents.has_checksum) == (46, 200, 651, True)
+    assert (contents.users, contents.follows, contents.posts, contents.has_checksum) == (*counts, True)
     assert backups.prepare(tmp_path, backup, "new", 0) == contents
     backups.begin(tmp_path, tmp_path / "state")
     with closing(StateMachine.open(tmp_path / "state", "new")) as machine, closing(Lookups(machine)) as lookups:
         machine.check()
-        for name, user in releases.users("0.8.0-backup").items():
+        for name, user in releases.users(answers).items():
             found = lookups.newest(name, 1000).posts
             assert sorted((post.position, post.text) for post in found) == [(p.position, p.text) for p in user.timeline]
 

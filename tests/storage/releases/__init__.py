@@ -20,6 +20,8 @@ Some releases have two clusters. From 0.3.0 on, each has a reader (h4) and delet
     0.8.0-backup    as 0.7.0-unindexed. backup-0.8.0.db.xz is its backup, the first with a checksum
     0.9.0           the format of 0.8.0
     0.9.0-unary     as 0.7.0-unindexed, with recorded unary writes and their replies
+    0.10.0          level 6: page checksums, keys that last a day, and a token that an operator has set. From here on,
+                    each release has its backup-RELEASE.db.xz
 
 record.py writes the files of a new release.
 """
@@ -38,8 +40,9 @@ from tinysns.client import Listing, TimelinePost
 RELEASES = (
     *("0.1.0", "0.1.1", "0.2.0", "0.3.0", "0.3.0-members", "0.4.0", "0.4.0-keys"),
     *("0.5.0", "0.5.0-commands", "0.6.0", "0.6.0-copying", "0.7.0", "0.7.0-unindexed", "0.8.0"),
-    *("0.8.0-backup", "0.9.0", "0.9.0-unary"),
+    *("0.8.0-backup", "0.9.0", "0.9.0-unary", "0.10.0"),
 )
+WITH_BACKUP = RELEASES[RELEASES.index("0.10.0") :]
 HOSTS = ("h1", "h2", "h3", "h4")
 _HERE = Path(__file__).parent
 

@@ -1,29 +1,39 @@
-"""Record the data and the answers of this checkout's release: python -m tests.storage.releases.record
+"""Record the data, a backup and the answers of this checkout's release: python -m tests.storage.releases.record
 
-The cluster has a reader, ended follows, deleted and expired posts, post keys, a sign-up and a replaced token. Its hosts
-are killed at the end, so that the files are those that a crash leaves.
+The cluster has a reader, ended follows, deleted and expired posts, keys, sign-ups, and tokens that the owner and an
+operator have replaced. Its hosts are killed at the end, so that the files are those that a crash leaves.
 """
 
 import asyncio
+import hashlib
 import json
 import lzma
 import random
+import shutil
 import tarfile
 import tempfile
-from dataclasses import asdict, astuple
+from dataclasses import asdict, astuple, replace
 from pathlib import Path
 
+from google.protobuf.message import Message
+
+from bench.stub import channel_to
 from tests.integration.checks import digests_agree, reported_deletions
-from tests.storage.releases import HOSTS, Details, KeyedPost, Members, ResumedTimeline
+from tests.storage.releases import HOSTS, Details, KeyedPost, Members, ResumedTimeline, UnaryWrite
 from tinysns import __version__
 from tinysns.client import Client
 from tinysns.local.local_cluster import LocalCluster
+from tinysns.rpc.bearer import bearer
+from tinysns.storage import backups
+from tinysns.wire.v1 import sns_pb2
+from tinysns.wire.v1.sns_pb2_grpc import SnsStub
 
 HERE = Path(__file__).parent
 NAMES = [f"u{n}" for n in range(8)]
 TEXTS = ("hello", "grüße, 世界 🌍", "two\nlines", "'; DROP TABLE posts; --", "long " * 400)
 OWNER, FORMER_TOKEN, TOKEN = "owner", "a former token of the owner", "the token of the owner"
 SIGNED_UP, SIGN_UP_TOKEN = "signed-up", "the token of a sign-up"
+STUB, STUB_TOKEN, OPERATOR_TOKEN = "stub", "the token of a stub", "a token that an operator has set"
 RETENTION_POSTS = 200
 POSTS = 500  # between two marks, so that the posts of a test drop none of these
 
@@ -60,6 +70,28 @@ async def write(client: Client) -> tuple[list[KeyedPost], list[tuple[str, int]]]
     return keys, [*deleted, ("u3", keys[-1].position)]
 
 
+async def write_with_stub(cluster: LocalCluster) -> tuple[UnaryWrite, ...]:
+    """Sign up, let an operator replace the token, and write with the new one. Return the writes after the change."""
+    recorded = []
+    async with channel_to(cluster.client_masters.values(), cluster.ca) as channel:
+        stub, token_sha256 = SnsStub(channel), hashlib.sha256(STUB_TOKEN.encode()).digest()
+
+        async def call(method: str, request: Message) -> Message:
+            reply = await getattr(stub, method)(request, metadata=bearer(OPERATOR_TOKEN))
+            sent, received = request.SerializeToString().hex(), reply.SerializeToString().hex()
+            recorded.append(UnaryWrite(method, sent, OPERATOR_TOKEN, "OK", received))
+            return reply
+
+        await stub.SignUp(sns_pb2.SignUpRequest(user=STUB, token_sha256=token_sha256, key="sign up"))
+        async with Client([cluster.router], to_master=cluster.to_master) as operator:
+            await operator.user(STUB).register(OPERATOR_TOKEN)
+        await call("Follow", sns_pb2.FollowRequest(user=STUB, target="u3", key="follow"))
+        await call("CreatePost", sns_pb2.CreatePostRequest(author=STUB, texts=["kept"], key="post é"))
+        post = await call("CreatePost", sns_pb2.CreatePostRequest(author=STUB, texts=["deleted"], key="post"))
+        await call("DeletePost", sns_pb2.DeletePostRequest(author=STUB, position=post.position, key="delete"))
+    return tuple(recorded)
+
+
 async def details(
     cluster: LocalCluster, client: Client, keys: list[KeyedPost], deleted: list[tuple[str, int]]
 ) -> Details:
@@ -80,15 +112,22 @@ async def details(
     )
 
 
+async def registered(client: Client, name: str, token: str, former_token: str) -> dict[str, object]:
+    timeline = [*map(astuple, await client.user(name, token=token).history())]
+    listing = astuple(await client.list(name))
+    return {"list": listing, "timeline": timeline, "token": token, "former_tokens": [former_token]}
+
+
 async def answers(client: Client) -> dict[str, object]:
-    owner = client.user(OWNER, token=TOKEN)
     pages = {name: await client.author_page(name, limit=1000, forwards=True) for name in NAMES}
-    of_owner = {"list": astuple(await client.list(OWNER)), "timeline": [*map(astuple, await owner.history())]}
     return {
         "lists": {name: astuple(await client.list(name)) for name in NAMES},
         "timelines": {name: [*map(astuple, await client.history(name))] for name in NAMES},
         "authors": {name: [*map(astuple, page.posts)] for name, page in pages.items()},
-        "registered": {OWNER: of_owner | {"token": TOKEN, "former_tokens": [FORMER_TOKEN]}},
+        "registered": {
+            OWNER: await registered(client, OWNER, TOKEN, FORMER_TOKEN),
+            STUB: await registered(client, STUB, OPERATOR_TOKEN, STUB_TOKEN),
+        },
     }
 
 
@@ -99,10 +138,14 @@ async def record(folder: Path) -> None:
         await cluster.ready()
         async with cluster.client() as client:
             keys, deleted = await write(client)
+            unary = await write_with_stub(cluster)
             await digests_agree(cluster)
-            found = await answers(client) | asdict(await details(cluster, client, keys, deleted))
+            found = await answers(client) | asdict(replace(await details(cluster, client, keys, deleted), unary=unary))
         for host in HOSTS:
             cluster.kill_host(host)
+    copy = shutil.copytree(folder / HOSTS[0] / "data", folder / "copy")  # SQLite would change the files
+    backups.make(copy / "state", backup := folder / "backup.db", 0, 0)
+    (HERE / f"backup-{__version__}.db.xz").write_bytes(lzma.compress(backup.read_bytes()))
     (HERE / f"answers-{__version__}.json.xz").write_bytes(lzma.compress(json.dumps(found).encode()))
     with tarfile.open(HERE / f"data-{__version__}.tar.xz", "w:xz") as archive:
         for host in HOSTS:
