@@ -15,6 +15,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
+import raftnode
 import yaml
 
 from tests.ansible.playbook import BIN, REPOSITORY, Outcome, play
@@ -57,6 +58,7 @@ class Host:
         (self.data / "state/0").mkdir(parents=True)
         (self.data / "state/current").write_text("0\n")
         write_empty(self.data / "state/0/sns.db", "c1")
+        raftnode.found(str(self.data / "log"), [1])
         self.set_reserve(64)
         answers = {"status": {"leader": "a", "masters": masters, "voters_healthy": True}, "contents": CONTENTS}
         answers["held"] = HELD | {"data": str(self.data)}

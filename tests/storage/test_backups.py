@@ -32,7 +32,7 @@ def seal_later(path):
     sys.stdin.read()
     seal(path)
 backup_file.seal = seal_later
-backups.make(Path(sys.argv[1]), Path(sys.argv[2]), 0, 0.0)
+backups.make(Path(sys.argv[1]), Path(sys.argv[2]), 1, 0.0)
 """
 
 
@@ -60,7 +60,7 @@ class Host:
         self.least_free_mb = free_mb
 
     def back_up(self, name: str = "backup.db") -> object:
-        return host_backup.back_up(self.folder, self.room / name, 0)["posts"]
+        return host_backup.back_up(self.folder, self.room / name, 1)["posts"]
 
     def during_the_copy(self, action: Callable[[], object]) -> None:
         self.on_look = lambda: any(self.room.glob("*.db-journal")) and action()

@@ -118,10 +118,10 @@ def test_a_flipped_bit_is_found_and_reaches_no_query_snapshot_or_backup(
             pooled.release_memory()  # as if other pages had displaced these from its cache
         flip(database_in_force(folder), *flips[kind])
         if kind == "free":  # a copy of the rows does not read it
-            assert backups.make(folder, tmp_path / "backup.db", 0, 0).posts == len(SHORT) + 1
+            assert backups.make(folder, tmp_path / "backup.db", 1, 0).posts == len(SHORT) + 1
         else:
             with pytest.raises(Unreadable, match="back up another host"):
-                backups.make(folder, tmp_path / "backup.db", 0, 0)
+                backups.make(folder, tmp_path / "backup.db", 1, 0)
         if not is_open:
             if flips[kind][0] < PAGE_BYTES:
                 with pytest.raises(Unreadable):
@@ -215,7 +215,7 @@ def test_a_torn_page_that_the_write_ahead_log_replaces_is_no_alarm(folder: Path,
     halves = range(0, len(new), size := PAGE_BYTES // 2)
     torn.write_bytes(b"".join((old if at % PAGE_BYTES else new)[at : at + size].ljust(size, b"\0") for at in halves))
     assert first_wrong_page(torn) == 0
-    backups.make(tmp_path / "torn", tmp_path / "backup.db", 0, 0)
+    backups.make(tmp_path / "torn", tmp_path / "backup.db", 1, 0)
     with opened(tmp_path / "torn") as (machine, lookups), lookups.view():  # a query does not prevent the copy
         assert machine.has_wrong_page(0)
         assert digest(machine) == expected
@@ -233,7 +233,7 @@ def test_each_large_file_that_we_write_has_right_checksums_and_is_plain_sqlite(
     log.post("ann", *["x" * 60_000] * LARGE_POSTS)  # it stays in the write-ahead log
     snapshot, backup, salvaged = (tmp_path / f"{name}.db" for name in ("snapshot", "backup", "salvaged"))
     staged = stage(machine, snapshot, machine.copy_to(snapshot))
-    backups.make(tmp_path / "state", backup, 0, 0)
+    backups.make(tmp_path / "state", backup, 1, 0)
     backups.salvage(backup, salvaged)
     backups.prepare(tmp_path, Path(shutil.copy(backup, tmp_path / "restored.db")), "new", 0)
     machine.tidy()

@@ -51,7 +51,7 @@ def intact(tmp_path_factory: pytest.TempPathFactory, has_page_checksums: bool) -
         log.do(Deletion("ann", firsts[0] + 1)), log.do(Register("dee", b"\1" * 32))
     if not has_page_checksums:
         remove_checksums(machine.database())
-    backups.make(folder / "state", folder / "backup.db", 0, 0)
+    backups.make(folder / "state", folder / "backup.db", 1, 0)
     return (folder / "backup.db").read_bytes()
 
 
@@ -163,11 +163,11 @@ def test_backups_restores_snapshots_and_starts_find_the_same_flaws(
         database = other.database()
     shutil.copy(backup, database)
     if has_page_checksums and flaw not in FOUND_BY_QUICK_CHECK:
-        backups.make(tmp_path / "other", sealed := tmp_path / "sealed.db", 0, 0)
+        backups.make(tmp_path / "other", sealed := tmp_path / "sealed.db", 1, 0)
         assert sns_backup("--verify", sealed)[0] == 0
     else:
         with pytest.raises(Unreadable, match=f"^{database} is damaged.*back up another host"):
-            backups.make(tmp_path / "other", tmp_path / "new.db", 0, 0)
+            backups.make(tmp_path / "other", tmp_path / "new.db", 1, 0)
         with pytest.raises(StateError, match=r"cannot use the received snapshot.* is damaged"):
             stage(machine, backup, index)
         backup_file.seal(sealed := Path(shutil.copy(backup, tmp_path / "sealed.db")))

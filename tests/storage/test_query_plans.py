@@ -131,7 +131,7 @@ def _maintain(machine: StateMachine, folder: Path) -> None:
         machine.tidy()
     machine.reusable_bytes()
     stage(machine, folder / "snapshot.db", machine.copy_to(folder / "snapshot.db"))
-    backups.make(folder / "state", folder / "backup.db", 0, 0)
+    backups.make(folder / "state", folder / "backup.db", 1, 0)
     backup_file.read_index(folder / "backup.db")
     backup_file.read_summary(folder / "backup.db")
     lose_first_page(Path(shutil.copy(folder / "backup.db", folder / "corrupt.db")), "posts")

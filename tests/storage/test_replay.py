@@ -60,7 +60,8 @@ def test_a_backup_without_an_index_has_the_unapplied_entries_and_keeps_its_level
     assert backups.make(tmp_path / "state", tmp_path / "applied.db", 2, 0).posts == 0
 
 
-def test_a_backup_fails_with_an_unusable_log_unless_its_master_has_moved_on(tmp_path, monkeypatch):
+@pytest.mark.parametrize("log", ["missing", "empty", "corrupt"])
+def test_a_backup_fails_with_an_unusable_log_unless_its_master_has_moved_on(tmp_path, monkeypatch, log):
     def read_compacted(*_):
         machine.apply([entry(3, Command(7, 3, Login("cid")))], 3)
         machine.close()
@@ -68,16 +69,27 @@ def test_a_backup_fails_with_an_unusable_log_unless_its_master_has_moved_on(tmp_
 
     with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
         machine.apply(STORED, 2)
-    (tmp_path / "log").mkdir()
-    (tmp_path / "log/0000000000000001.raftlog").write_text("not a log" * 100)
-    with pytest.raises(StateError, match="--salvage"):
+    if log != "missing":
+        (tmp_path / "log").mkdir()
+    if log == "corrupt":
+        (tmp_path / "log/0000000000000001.raftlog").write_text("not a log" * 100)
+    with pytest.raises(StateError, match="--salvage") as error:
         backups.make(tmp_path / "state", file := tmp_path / "backup.db", 0, 0)
     assert not file.exists()
-    assert backups.salvage(database_in_force(tmp_path / "state"), tmp_path / "salvaged.db")[0].users == 2
+    assert "replace" not in str(error.value), "that would delete the data of the last survivor"
+    salvaged, losses = backups.salvage(database_in_force(tmp_path / "state"), tmp_path / "salvaged.db")
+    assert (salvaged.users, bool(losses.log_problem)) == (2, True)
 
     machine = StateMachine.open(tmp_path / "state", CLUSTER)
     monkeypatch.setattr(replay, "_read", read_compacted)
     assert backups.make(tmp_path / "state", file, 0, 0).users == 2
+
+
+def test_a_state_that_has_applied_nothing_gets_the_whole_log_of_a_new_cluster(tmp_path, monkeypatch):
+    StateMachine.create(tmp_path / "state", CLUSTER).close()
+    index, data = entry(2, Command(7, 1, Login("ann")))
+    monkeypatch.setattr(replay, "_read", lambda *_: (2, [(index, 2, True, data)]))
+    assert backups.make(tmp_path / "state", tmp_path / "backup.db", 0, 0).users == 1
 
 
 def test_a_log_that_leaves_a_gap_is_not_applied(salvage):

@@ -47,7 +47,7 @@ def replay(source: Path, draft: Path, losses: Losses) -> Losses:
     A `source` outside a data folder, such as a backup, has no log. The estimates grow only by refused posts.
     """
     state = source.resolve().parent.parent
-    if state.name != "state" or not state.with_name("log").is_dir():
+    if state.name != "state":
         return losses
     with closing(connect(draft, read_only=True)) as database:
         cluster_id, applied_index = read_cluster_id(database), read_applied_index(database)
@@ -56,7 +56,7 @@ def replay(source: Path, draft: Path, losses: Losses) -> Losses:
         term, entries = _read(state.with_name("log"), folder / "log", applied_index)
     except _UnusableLog as e:
         return replace(losses, log_problem=str(e))
-    if entries and entries[0][0] > applied_index + 1:
+    if entries and entries[0][0] > max(applied_index, 1) + 1:  # a new log starts after index 1, a new state at 0
         return replace(losses, log_problem=f"it begins at entry {entries[0][0]}, but the data ends at {applied_index}")
     problem = "the table meta, which says where to continue, is corrupt" if "meta" in losses.incomplete_tables else ""
     losses = replace(losses, log_term=term, replayed_entries=len(entries), log_problem=problem)

@@ -133,7 +133,7 @@ impl Log {
     /// not vote again (ARCHITECTURE.md, rules 7 and 13).
     pub fn records(&self) -> Result<Records, Unusable> {
         if !self.is_founded() {
-            return Err(Unusable("this log was never created, or was lost: deploy or replace this master".into()));
+            return Err(Unusable("this log was never created, or was lost".into()));
         }
         let hard: HardState = self.record(HARD)?;
         let (point, base): (SnapshotMetadata, SnapshotMetadata) = (self.record(POINT)?, self.record(BASE)?);
