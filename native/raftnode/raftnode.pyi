@@ -35,10 +35,10 @@ def found(path: str, voters: Sequence[int], index: int = 1, learners: Sequence[i
     interruption: does nothing if the log was created in the same way and never used. Raises Unusable for any other log
     that exists, and names its members. Raises NoAccess, InUse."""
 
-def read_log(path: str, after: int) -> tuple[int, list[tuple[int, int, bool, bytes | None]]]:
-    """Returns the last term of a log that no member has open, and its entries after this index (see `Node.read_log`).
+def read_log(path: str, applied: int, installed: int) -> tuple[int, list[tuple[int, int, bool, bytes | None]]]:
+    """Returns the last term of a log that no member has open, and its entries after `applied` (see `Node.read_log`).
 
-    Opening the log can change its files. Raises Unusable, NoAccess, InUse."""
+    Opening the log can change its files. Raises Unusable, also if it does not fit the state, NoAccess, InUse."""
 
 class Disk:
     """The health of the data disk."""

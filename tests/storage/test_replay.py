@@ -3,6 +3,7 @@
 from contextlib import closing
 
 import pytest
+import raftnode
 
 from tests.storage.logs import CLUSTER, entry, lose_first_page, lower_level
 from tinysns.domain import levels
@@ -19,14 +20,14 @@ STORED = [entry(1, Command(7, 1, Login("ann"))), entry(2, Command(7, 2, Login("b
 def salvage(tmp_path, monkeypatch):
     """Ann posts twice from this entry on, and only the first is known as committed. A retry follows."""
 
-    def salvage(first=3, lost_table=""):
+    def salvage(lost_table=""):
         with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
             machine.apply(STORED, 2)
             source = machine.database()
         if lost_table:
             lose_first_page(source, lost_table)
-        tail = [entry(first + at, Command(7, n, Post("ann", (f"post {n}",)))) for at, n in enumerate((3, 4, 3))]
-        monkeypatch.setattr(replay, "_read", lambda *_: (5, [(index, 5, index == first, data) for index, data in tail]))
+        tail = [entry(3 + at, Command(7, n, Post("ann", (f"post {n}",)))) for at, n in enumerate((3, 4, 3))]
+        monkeypatch.setattr(replay, "_read", lambda *_: (5, [(index, 5, index == 3, data) for index, data in tail]))
         (tmp_path / "log").mkdir()
         _, losses = backups.salvage(source, tmp_path / "salvaged.db")
         with closing(connect_unchanging(tmp_path / "salvaged.db")) as database:
@@ -60,12 +61,12 @@ def test_a_backup_without_an_index_has_the_unapplied_entries_and_keeps_its_level
     assert backups.make(tmp_path / "state", tmp_path / "applied.db", 2, 0).posts == 0
 
 
-@pytest.mark.parametrize("log", ["missing", "empty", "corrupt"])
+@pytest.mark.parametrize("log", ["missing", "empty", "corrupt", "cut short", "with a gap"])
 def test_a_backup_fails_with_an_unusable_log_unless_its_master_has_moved_on(tmp_path, monkeypatch, log):
     def read_compacted(*_):
         machine.apply([entry(3, Command(7, 3, Login("cid")))], 3)
         machine.close()
-        return 5, [(4, 5, True, None)]
+        raise replay._UnusableLog("the state is at 2 but the log begins at 4")
 
     with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
         machine.apply(STORED, 2)
@@ -73,6 +74,8 @@ def test_a_backup_fails_with_an_unusable_log_unless_its_master_has_moved_on(tmp_
         (tmp_path / "log").mkdir()
     if log == "corrupt":
         (tmp_path / "log/0000000000000001.raftlog").write_text("not a log" * 100)
+    if last_index := {"cut short": 1, "with a gap": 3}.get(log):
+        raftnode.found(str(tmp_path / "log"), [1], last_index)
     with pytest.raises(StateError, match="--salvage") as error:
         backups.make(tmp_path / "state", file := tmp_path / "backup.db", 0, 0)
     assert not file.exists()
@@ -92,9 +95,19 @@ def test_a_state_that_has_applied_nothing_gets_the_whole_log_of_a_new_cluster(tm
     assert backups.make(tmp_path / "state", tmp_path / "backup.db", 0, 0).users == 1
 
 
-def test_a_log_that_leaves_a_gap_is_not_applied(salvage):
-    texts, losses, _ = salvage(first=4)
-    assert (texts, "begins at entry 4" in losses.log_problem) == ([], True)
+def test_a_master_that_has_not_joined_gives_no_empty_backup(tmp_path):
+    StateMachine.create(tmp_path / "state", CLUSTER).close()
+    raftnode.found(str(tmp_path / "log"), [])
+    with pytest.raises(StateError, match="has not joined"):
+        backups.make(tmp_path / "state", tmp_path / "backup.db", 0, 0)
+
+
+def test_a_log_that_leaves_a_gap_is_not_applied(tmp_path):
+    with closing(StateMachine.create(tmp_path / "state", CLUSTER)) as machine:
+        machine.apply(STORED, 2)
+    raftnode.found(str(tmp_path / "log"), [1], 3)
+    found, losses = backups.salvage(database_in_force(tmp_path / "state"), tmp_path / "salvaged.db")
+    assert (found.applied_index, "begins at 4" in losses.log_problem) == (2, True)
 
 
 def test_lost_sessions_lose_no_write_of_the_log(salvage):

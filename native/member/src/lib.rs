@@ -76,5 +76,6 @@ pub use history::LACKS_AN_APPLIED_ENTRY;
 pub use limits::Limits;
 pub use member::{Member, Opening};
 pub use rollback::{DiskPosition, Proof, Proofs};
+pub use snapshots::state_index;
 pub use store::{Archive, Records, Unusable};
 pub use timing::Timing;

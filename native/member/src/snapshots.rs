@@ -110,7 +110,7 @@ impl Member {
 /// The index of the state, which must fit the log (ARCHITECTURE.md, rule 6). A log that ends before its state has lost
 /// its end, and perhaps a vote or an acknowledged entry. Only a state that was copied from another member may be ahead
 /// of the log.
-pub(crate) fn state_index(records: &Records, applied: u64, installed: u64) -> Result<u64, Unusable> {
+pub fn state_index(records: &Records, applied: u64, installed: u64) -> Result<u64, Unusable> {
     let (before, last) = (records.base.index, records.last);
     // the log of a new group begins at index 1, which stands for the empty state
     let applied = if before == 1 { applied.max(1) } else { applied };

@@ -13,7 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use mio::{Poll, Waker};
 use raft::eraftpb::{Entry, EntryType};
-use tinysns_member::{Archive, Change, Event, Member, NodeId, Opening, Status, Ticket, Unusable};
+use tinysns_member::{state_index, Archive, Change, Event, Member, NodeId, Opening, Status, Ticket, Unusable};
 
 use crate::clock;
 use crate::disk::log::Log;
@@ -43,10 +43,12 @@ pub fn found(path: &Path, voters: &[NodeId], learners: &[NodeId], index: u64) ->
     Log::open(path, FOUNDING_FILE_MB, FOUNDING_FILE_MB)?.found_behind(voters, learners, index)
 }
 
-/// Returns the last term, and the entries after this index, of a log that no member has open. That can change its files.
-pub fn read_log(path: &Path, after: u64) -> Result<(u64, Vec<LogEntry>), StartError> {
+/// Returns the last term of a log that no member has open, and the entries that a state with these indexes lacks. That
+/// can change its files. A log with which that state could not start is `Unusable`.
+pub fn read_log(path: &Path, applied: u64, installed: u64) -> Result<(u64, Vec<LogEntry>), StartError> {
     let log = Log::open(path, FOUNDING_FILE_MB, FOUNDING_FILE_MB)?;
     let records = log.records()?;
+    let after = state_index(&records, applied, installed)?;
     let first = (after + 1).min(records.last).max(records.base.index + 1); // the last entry has the term
     let entries = if first > records.last { Vec::new() } else { log.entries(first, records.last + 1, usize::MAX)? };
     let term = entries.last().map_or(records.base.term, |entry| entry.term);

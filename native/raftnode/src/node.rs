@@ -44,8 +44,8 @@ pub fn found(py: Python<'_>, path: PathBuf, voters: Vec<u64>, index: u64, learne
 }
 
 #[pyfunction]
-pub fn read_log(py: Python<'_>, path: PathBuf, after: u64) -> PyResult<(u64, Vec<EntryFields>)> {
-    let (term, entries) = py.detach(|| tinysns_node::read_log(&path, after)).map_err(NotStarted)?;
+pub fn read_log(py: Python<'_>, path: PathBuf, applied: u64, installed: u64) -> PyResult<(u64, Vec<EntryFields>)> {
+    let (term, entries) = py.detach(|| tinysns_node::read_log(&path, applied, installed)).map_err(NotStarted)?;
     Ok((term, entries.into_iter().map(fields).collect()))
 }
 

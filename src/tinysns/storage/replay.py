@@ -26,6 +26,7 @@ from tinysns.storage.schema import (
     connect,
     read_applied_index,
     read_cluster_id,
+    read_meta,
     write_lost_entries,
 )
 from tinysns.storage.session_rows import write_sessions
@@ -51,13 +52,14 @@ def replay(source: Path, draft: Path, losses: Losses) -> Losses:
         return losses
     with closing(connect(draft, read_only=True)) as database:
         cluster_id, applied_index = read_cluster_id(database), read_applied_index(database)
+        installed_index = read_meta(database, "installed_index")
     folder = folder_beside(draft)
     try:
-        term, entries = _read(state.with_name("log"), folder / "log", applied_index)
+        term, entries = _read(state.with_name("log"), folder / "log", applied_index, installed_index)
     except _UnusableLog as e:
         return replace(losses, log_problem=str(e))
-    if entries and entries[0][0] > max(applied_index, 1) + 1:  # a new log starts after index 1, a new state at 0
-        return replace(losses, log_problem=f"it begins at entry {entries[0][0]}, but the data ends at {applied_index}")
+    if not term:
+        return replace(losses, log_problem="it is empty, because this master has not joined its cluster yet")
     problem = "the table meta, which says where to continue, is corrupt" if "meta" in losses.incomplete_tables else ""
     losses = replace(losses, log_term=term, replayed_entries=len(entries), log_problem=problem)
     if not entries:
@@ -70,7 +72,7 @@ def replay(source: Path, draft: Path, losses: Losses) -> Losses:
     return _with_refusals(losses, effects)
 
 
-def _read(log: Path, copy: Path, after_index: int) -> tuple[int, _Entries]:
+def _read(log: Path, copy: Path, applied_index: int, installed_index: int) -> tuple[int, _Entries]:
     """Read a copy, because a master can have the log open, and opening it changes it."""
     try:
         import raftnode
@@ -80,7 +82,7 @@ def _read(log: Path, copy: Path, after_index: int) -> tuple[int, _Entries]:
         copy.mkdir()
         for file in filter(Path.is_file, log.iterdir()):
             shutil.copyfile(file, copy / file.name)
-        return raftnode.read_log(str(copy), after_index)
+        return raftnode.read_log(str(copy), applied_index, installed_index)
     except PermissionError as e:
         raise _UnusableLog(f"{e}; run the command with sudo") from e
     except (OSError, raftnode.Unusable) as e:
