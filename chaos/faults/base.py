@@ -66,7 +66,7 @@ class BaseFault(ABC):
     runs_on_host: ClassVar[bool] = True  # False: the runner starts it on its own machine, at `Injection.asked_ns`
     also_affects: ClassVar[tuple[Target, ...]] = ()  # the hosts of all processes with these roles
     needs_standbys: ClassVar[bool] = False  # also if its target is the leader
-    checks_writes: ClassVar[bool] = False  # the runner undoes it only after the cluster has committed a write
+    checks_writes: ClassVar[bool] = False  # the runner undoes it only after the cluster has acknowledged a post
     reads_old_posts: ClassVar[bool] = False  # the runner reads them from the target right after the injection
 
     @property

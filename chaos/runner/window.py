@@ -189,19 +189,19 @@ class FaultWindow:
         return replace(record, healed_ns=time.monotonic_ns(), evidence=evidence or record.evidence)
 
     def _no_writes(self) -> str:
-        """Wait until a leader commits a new entry. Return "", or that none has."""
-        first_index = 0
+        """Wait until another post is acknowledged. Return "", or that none was.
 
-        def committed() -> None:
-            nonlocal first_index
-            if (leader := self._look().serving_leader) is None:
-                raise NotYet("no master leads")
-            first_index = first_index or leader.commit_index
-            if leader.commit_index <= first_index:
-                raise NotYet(f"the leader {leader.name} commits nothing")
+        The commit index is no evidence, because the leader also commits entries of its own, such as ticks.
+        """
+        before = self.traffic.count_acknowledged()
+
+        def acknowledged() -> None:
+            if self.traffic.count_acknowledged() == before:
+                leader = self._look().serving_leader
+                raise NotYet(f"the leader {leader.name} acknowledges no post" if leader else "no master leads")
 
         try:
-            retry(committed, WRITE_SECONDS)
+            retry(acknowledged, WRITE_SECONDS)
         except NotYet as e:
             return f"writes stopped although a quorum was up, {e}"
         return ""

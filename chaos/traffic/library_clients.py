@@ -41,6 +41,7 @@ class LibraryUser(RecordedClient):
     def __post_init__(self) -> None:
         super().__post_init__()
         self._written = asyncio.Event()  # for `masters_after_writes`
+        self._acknowledged_posts = 0
 
     async def prepare(self) -> None:
         self.client = await self.connections.enter_async_context(Client(self.routers, limits=self.limits))
@@ -83,9 +84,13 @@ class LibraryUser(RecordedClient):
             return False
         if answer.outcome is Outcome.DONE:
             self.record(Result.OK, n=number, p=answer.position)
+            self._acknowledged_posts += 1
         else:
             self.record(Result.FAIL, n=number, why=answer.outcome.name)
         return answer.outcome is Outcome.DONE
+
+    async def count_acknowledged(self) -> int:
+        return self._acknowledged_posts
 
     def record_error(self, number: int, error: BaseException) -> None:
         self.record(Result.FAIL if isinstance(error, Definite) else Result.UNKNOWN, n=number, why=str(error))

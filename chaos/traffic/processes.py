@@ -90,6 +90,11 @@ class Traffic:
         if self._probe:
             self._probe.call(Probe.set_quick, is_quick)
 
+    def count_acknowledged(self) -> int:
+        """Return how many posts of the writers and the probe were acknowledged so far. Raises CannotRun."""
+        of_probe = self._probe.call(Probe.count_acknowledged) if self._probe else 0
+        return of_probe + sum(writer.call(PacedWriter.count_acknowledged) for writer in self._writers)
+
     def post_to_crowd(self) -> None:
         """Send the crowd a post now. With the regular ones alone, a wait under a second could go unnoticed."""
         if self._crowd:

@@ -115,7 +115,7 @@ CASES = (
         PROCESSES,
         "every target recovers",  # this line also reports "writes continue while a minority is down" (docs/chaos.md)
         bugs.wait_for_all_voters,
-        r"writes stopped although a quorum was up.*the leader h\d commits nothing",
+        r"writes stopped although a quorum was up.*the leader h\d acknowledges no post",
         plan("minority:standby", seconds=12, offset=0.2),
     ),
     Case(PROCESSES, "no other process fails", bugs.crash_after_election, _ENDED, KILL_LEADER),
