@@ -136,7 +136,7 @@ def test_a_key_keeps_its_age_in_a_restore(tmp_path: Path, level: int, age: int, 
         first = post(state, 8, 0 if level == levels.NEWEST else age)
         if level == levels.NEWEST:
             ticks(state, age)
-    backups.make(old.data / "state", tmp_path / "backup.db", 0, 0.0)
+    backups.make(old.data / "state", tmp_path / "backup.db", AGE, 0.0)
     restore(new, tmp_path / "backup.db")
     with closing(StateMachine.open(new.data / "state", NEW)) as state:
         ticks(state, 1)
