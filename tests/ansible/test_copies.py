@@ -217,9 +217,9 @@ def test_an_encrypted_backup_reaches_the_host_decrypted_and_leaves_no_copy(
 def test_no_decrypted_copy_outlives_a_killed_restore(host: Host, ending: signal.Signals) -> None:
     vault, password = encrypt(host)
     plays, note = yaml.safe_load((host.folder / "restore.yml").read_text()), host.folder / "note"
-    end = host.folder / "end"  # Ansible's workers have their own process groups
     tell = f"echo {{{{ restore_plain_path }}}} > {note}.new; mv {note}.new {note}"
-    plays[-1]["tasks"][1:] = [{"shell": f"{tell}; until [ -e {end} ]; do sleep 0.1; done"}]
+    # Ansible's workers have their own process groups, so the task ends by itself when the note is gone.
+    plays[-1]["tasks"][1:] = [{"shell": f"{tell}; while [ -e {note} ]; do sleep 0.1; done"}]
     (host.folder / "restore.yml").write_text(yaml.safe_dump(plays))
     variables = dict.fromkeys(("ANSIBLE_LOCAL_TEMP", "ANSIBLE_REMOTE_TMP"), str(host.folder / "temporary"))
     variables["ANSIBLE_CONFIG"] = str(REPOSITORY / "ansible.cfg")
@@ -231,7 +231,7 @@ def test_no_decrypted_copy_outlives_a_killed_restore(host: Host, ending: signal.
             assert (plain.read_bytes(), plain.parent.stat().st_mode & 0o077) == (host.made.read_bytes(), 0)
         finally:
             os.killpg(playbook.pid, ending)
-            end.touch()
+            note.unlink(missing_ok=True)
     wait_until(lambda: not plain.parent.exists(), lambda: f"{plain} is removed", 30)
 
 
