@@ -9,13 +9,14 @@ The tier `long` takes hours, so it has parts that run independently. `--part` se
 Two guards keep slow tests out of `make test`. Unless a test names a need of a later tier, it fails
 
 - if it starts a cluster, or a program that is not in BASIC_PROGRAMS
-- with CI=true, if it uses more CPU time than MAX_CPU_SECONDS
+- with CI=true, if it uses more CPU time than MAX_CPU_SECONDS on a fast machine
 
 They see neither what a shell starts, nor waiting: a busy machine makes every test wait.
 """
 
 import os
 import sys
+import time
 from collections.abc import Generator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -41,7 +42,8 @@ PARTS = ("local", "install", "laptop", "deploy", "faults")
 _LAB_FILES_WITH_FAULTS = ("chaos_runner", "faults", "full_disks", "service", "why", "why_playbooks")
 BASIC_PROGRAMS = {Path(sys.executable).name, "bash", "cat", "sh"}
 BASIC_PROGRAMS |= {"journalctl", "setpriv", "systemctl"}  # the product also works without these
-MAX_CPU_SECONDS = 20  # several times as much as the longest such test needs on a slow machine
+MAX_CPU_SECONDS = 20  # three times as much as the longest such test needs
+_FAST_LOOP_SECONDS = 0.28  # for the loop in `_slowness`
 _REMEDY = "mark the test with what it needs (tests/tiers.py)"
 
 
@@ -102,13 +104,20 @@ class _Guards:
         if self._started:
             pytest.fail(f"it starts {', '.join(sorted(self._started))}; {_REMEDY}", pytrace=False)
         used = _cpu_seconds() - self._cpu_seconds_at_start
-        if used > MAX_CPU_SECONDS and os.environ.get("CI") == "true":
+        if used > MAX_CPU_SECONDS and os.environ.get("CI") == "true" and used > MAX_CPU_SECONDS * _slowness():
             pytest.fail(f"it uses {used:.0f} s of CPU time; {_REMEDY}", pytrace=False)
 
 
 def _cpu_seconds() -> float:
     times = os.times()
     return times.user + times.system + times.children_user + times.children_system
+
+
+def _slowness() -> float:
+    """Return how many times as much CPU time this machine needs as a fast one. Virtual machines differ fourfold."""
+    began = time.thread_time()
+    sum(number * number for number in range(5_000_000))
+    return (time.thread_time() - began) / _FAST_LOOP_SECONDS
 
 
 class _WithoutMember:
