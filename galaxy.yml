@@ -1,6 +1,6 @@
 namespace: tinysns  # noqa: galaxy[no-repository] (only a publication on Galaxy needs that address)
 name: cluster
-version: 0.10.0-dev0
+version: 0.10.0
 description: Deploys and operates Tiny SNS, a small social network service that is replicated with Raft
 readme: README.md
 authors: [The Tiny SNS authors]

@@ -2,7 +2,7 @@
 
 import os
 
-__version__ = "0.10.0.dev0"
+__version__ = "0.10.0"
 
 # With gRPC's fork support, forked children of a program with an open client crash, even if they never use gRPC.
 # gRPC reads the variable when it is imported. Without this default, each user of `multiprocessing` would have to find
