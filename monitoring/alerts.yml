@@ -131,8 +131,12 @@ groups:
         annotations:
           summary: Leadership has changed {{ $value }} times in 15 minutes
 
+      # The metric falls by only a tenth per fast write, so on an idle cluster one slow moment would last for minutes.
+      # Only a slow write makes it rise.
       - alert: TinySNSSlowDisk
-        expr: tinysns_master_log_fsync_seconds > 0.1
+        expr: >-
+          tinysns_master_log_fsync_seconds > 0.1
+          and changes(tinysns_master_log_fsync_seconds[4m]) > resets(tinysns_master_log_fsync_seconds[4m])
         for: 5m
         labels: {severity: warning}
         annotations:
