@@ -6,6 +6,7 @@ The host is this machine. Its `sns` checks no room, so only the playbooks protec
 import json
 import os
 import re
+import shutil
 import signal
 import sqlite3
 import subprocess
@@ -58,14 +59,15 @@ class Host:
         (self.data / "state/0").mkdir(parents=True)
         (self.data / "state/current").write_text("0\n")
         write_empty(self.data / "state/0/sns.db", "c1")
-        raftnode.found(str(self.data / "log"), [1])
         self.set_reserve(64)
         answers = {"status": {"leader": "a", "masters": masters, "voters_healthy": True}, "contents": CONTENTS}
         answers["held"] = HELD | {"data": str(self.data)}
         texts = {name: json.dumps(value) for name, value in answers.items()}
         (folder / "sns").write_text(SNS.format(folder=folder, **texts))
         self.made = folder / "made.db"
+        raftnode.found(str(self.data / "log"), [1])  # only the backup needs it
         backups.make(self.data / "state", self.made, 0, 0)
+        shutil.rmtree(self.data / "log")
         (folder / "sns").chmod(0o755)
         (folder / "backup.yml").write_text(with_another_sns("backup.yml", folder))
         restore = (REPOSITORY / "playbooks/restore.yml").read_text().replace("/usr/local/bin/sns", str(folder / "sns"))
