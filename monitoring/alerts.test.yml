@@ -160,8 +160,8 @@ tests:
       - {series: 'tinysns_master_applied_index{instance="h3"}', values: '10000x20'}
       - {series: 'tinysns_slave_master_restarts_total{instance="h3"}', values: '0+1x20'}
       - {series: 'tinysns_master_term{instance="h3"}', values: '1+1x20'}
-      - series: 'tinysns_master_log_fsync_seconds{instance="h3"}'
-        values: '0.25 0.23 0.25 0.23 0.24 0.25 0.23 0.24 0.25 0.23 0.25 0.23 0.24 0.25 0.23 0.25'
+      - series: 'tinysns_master_log_fsync_seconds{instance="h3"}'  # always slow, but at times a little less so
+        values: '0.25 0.23 0.25 0.23 0.24 0.25 0.23 0.26 0.255 0.25 0.24 0.235 0.23 0.24 0.26 0.25'
       - series: 'tinysns_master_log_fsync_seconds{instance="h1"}'  # one slow moment, and then one fast write a minute
         values: '0.001x6 0.25 0.225 0.2 0.18 0.16 0.148 0.133 0.12 0.108'
       - {series: 'tinysns_master_disk_free_bytes{instance="h3"}', values: '104857600x20'}

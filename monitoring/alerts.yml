@@ -132,11 +132,14 @@ groups:
           summary: Leadership has changed {{ $value }} times in 15 minutes
 
       # The metric falls by only a tenth per fast write, so on an idle cluster one slow moment would last for minutes.
-      # Only a slow write makes it rise.
+      # So the alert starts only while the metric rises. It lasts without that, because a less slow write lowers it too.
       - alert: TinySNSSlowDisk
         expr: >-
           tinysns_master_log_fsync_seconds > 0.1
-          and changes(tinysns_master_log_fsync_seconds[4m]) > resets(tinysns_master_log_fsync_seconds[4m])
+          and ignoring (alertname, alertstate, severity) (
+            changes(tinysns_master_log_fsync_seconds[4m]) > resets(tinysns_master_log_fsync_seconds[4m])
+            or ALERTS{alertname="TinySNSSlowDisk", alertstate="firing"}
+          )
         for: 5m
         labels: {severity: warning}
         annotations:
