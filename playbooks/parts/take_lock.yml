@@ -13,7 +13,7 @@
     - name: Take the lock
       tinysns.cluster.hold_lock:
         path: "{{ lock_path }}"
-        who: "{{ lookup('pipe', 'echo $(id -un)@$(uname -n)') }}, since {{ now().strftime('%H:%M') }},"
+        who: "{{ lookup('pipe', 'echo $(id -un 2>/dev/null)@$(uname -n)') }}, since {{ now().strftime('%H:%M') }},"
       # The hosts of the play share the work, so that they connect in parallel.
       loop: "{{ groups['tinysns_hosts'][ansible_play_hosts.index(inventory_hostname) :: ansible_play_hosts | length] }}"
       delegate_to: "{{ item }}"

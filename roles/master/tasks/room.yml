@@ -21,7 +21,7 @@
 - name: Lock that folder until this playbook ends  # without the lock, remove_copies.yml still leaves it for an hour
   tinysns.cluster.hold_lock:
     path: "{{ master_room.path | quote }}/."
-    who: "{{ lookup('pipe', 'echo $(id -un)@$(uname -n)') }}"
+    who: "{{ lookup('pipe', 'echo $(id -un 2>/dev/null)@$(uname -n)') }}"
     then: rm -rf --one-file-system {{ master_room.path | quote }}  # a killed playbook must leave no copy
   become: false
   when: not ansible_check_mode
