@@ -54,6 +54,15 @@ def assert_no_alarm(folder: Path) -> None:
     assert [line for line in lines if isinstance(events.read(line)[1], events.DataDiffers | events.DataCorrupt)] == []
 
 
+def print_endings(folder: Path) -> None:
+    """Print how the last masters have ended, and what was logged before. pytest shows that if the test has failed."""
+    for log in sorted(folder.glob("h*.log")):
+        lines = log.read_text(errors="replace").splitlines()
+        ends = [number for number, line in enumerate(lines, 1) if isinstance(events.read(line)[1], events.Ended)]
+        for end in ends[-3:]:
+            print(f"--- {log.name}", *lines[:end][-8:], sep="\n")
+
+
 async def compared_again(service: LocalCluster, *names: str) -> None:
     """Return once a complete comparison of these masters has ended after this call."""
     began = time.monotonic()
