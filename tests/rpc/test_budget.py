@@ -150,6 +150,9 @@ async def test_slow_uploads_delay_no_other_connection(monkeypatch):
     monkeypatch.setattr(budget, "UPLOADS_BYTES", MIB)
     monkeypatch.setattr(budget, "REQUESTS_BYTES", MIB)
     monkeypatch.setattr(evictions, "STALLED_SECONDS", 600)
+    monkeypatch.setattr(evictions, "_LARGE_SHARE", 1)  # only in so small a room can one upload have a large share
+    for pause in ("CHECK_SECONDS", "_SHORT_CHECK_SECONDS"):  # or a fast machine is done before the first check
+        monkeypatch.setattr(evictions, pause, 0.001)
 
     async def serve(request, _):
         return request
