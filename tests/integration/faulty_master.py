@@ -27,7 +27,7 @@ from pathlib import Path
 
 import raftnode
 
-from tinysns.codec import write_from_wire
+from tinysns.codec import read_command
 from tinysns.domain.writes import Command, Effect, Post
 from tinysns.master import member_data, process
 from tinysns.master.__main__ import main
@@ -113,17 +113,11 @@ class _Node:
 
     def propose(self, commands: Sequence[bytes]) -> None:
         self._node.propose(commands)
-        asked = [c for c in map(_command, commands) if self._fault.asks_for("proposed", [c])]
+        read = (read_command(sns_pb2.Command.FromString(data)) for data in commands)  # None for a tick
+        asked = [c for c in read if c and self._fault.asks_for("proposed", [c])]
         if asked:
             time.sleep(random.uniform(0, 0.004))  # how far it gets by then is chance
             self._fault.die("proposed", 0, asked, self._node.status().role == raftnode.LEADER)
-
-
-def _command(data: bytes) -> Command:
-    message = sns_pb2.Command.FromString(data)
-    write = write_from_wire(message)
-    assert write is not None
-    return Command(message.session, message.number, write)
 
 
 def open_member(settings: MasterSettings, cluster_id: str, incarnation: int) -> tuple[_State, _Node]:
