@@ -1,17 +1,23 @@
-"""A plugin of pytest that limits how long gRPC waits for its poller thread.
+"""A plugin of pytest that keeps the shutdown of gRPC from stopping or failing a test.
 
 When Python collects the last channel, call or server, gRPC waits for all operations, also for cancelled ones. Very
 rarely, that wait does not end. An error ends it with a warning, and gRPC starts a new poller for the next channel.
 
-A channel that lives forever would avoid the wait. But the loop of BlockingClient would then handle events of all later
+gRPC also closes the socket of its poller. If the loop has just selected that socket, it then raises ValueError, unless
+it knows the socket by number.
+
+A channel that lives forever would avoid both. But the loop of BlockingClient would then handle events of all later
 tests, and change their order.
 """
 
+import asyncio
 import gc
+import socket
 import threading
 
 MAX_SECONDS = 20.0
 _join = threading.Thread.join
+_add_reader = asyncio.SelectorEventLoop.add_reader
 
 
 def _join_with_limit(thread: threading.Thread, timeout: float | None = None) -> None:
@@ -27,5 +33,10 @@ def _join_with_limit(thread: threading.Thread, timeout: float | None = None) -> 
         raise TimeoutError(f"gRPC's poller did not end within {MAX_SECONDS:g} s; open operations: {operations}")
 
 
+def _add_reader_by_number(loop, file, *callback):
+    _add_reader(loop, file.fileno() if isinstance(file, socket.socket) else file, *callback)
+
+
 def pytest_configure() -> None:
     threading.Thread.join = _join_with_limit
+    asyncio.SelectorEventLoop.add_reader = _add_reader_by_number

@@ -1,5 +1,8 @@
-"""An operation of gRPC that never ends does not stop the tests."""
+"""The shutdown of gRPC neither stops nor fails a test."""
 
+import asyncio
+import selectors
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -27,3 +30,21 @@ def test_the_wait_for_the_poller_ends_and_names_the_operation() -> None:
     done = subprocess.run((sys.executable, "-c", _PROGRAM), cwd=root, capture_output=True, text=True, timeout=120)
     assert done.returncode == 0
     assert "WatchConnectivity" in done.stderr
+
+
+def test_a_loop_survives_a_shutdown_between_its_select_and_its_events():
+    class Collecting(selectors.DefaultSelector):
+        def select(self, timeout):
+            events = super().select(timeout)
+            if events:  # as gRPC does when Python collects its last object
+                loop.remove_reader(reader)
+                reader.close()
+            return events
+
+    reader, writer = socket.socketpair()
+    with reader, writer, asyncio.Runner(loop_factory=lambda: asyncio.SelectorEventLoop(Collecting())) as runner:
+        loop = runner.get_loop()
+        loop.add_reader(reader, pytest.fail)
+        writer.send(b"1")
+        runner.run(asyncio.sleep(0))
+        assert reader.fileno() == -1
