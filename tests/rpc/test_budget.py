@@ -16,7 +16,7 @@ from tests import waiting
 from tests.client.virtual_time import VirtualLoop
 from tests.direct import plain_channel
 from tests.rpc.test_server import BlackHole, serving
-from tinysns.rpc import budget, evictions
+from tinysns.rpc import budget, evictions, sockets
 from tinysns.rpc.room import Claim, Room
 
 MIB = 1 << 20
@@ -104,6 +104,18 @@ async def test_a_connection_is_closed_only_if_it_stalls_and_is_in_the_way(
         await waiting.until(lambda: "disconnecting" in caplog.text or time.monotonic() > end, seconds=120)
         line.go_on.set()
         assert (await call.code()).name == code
+
+
+@pytest.mark.parametrize(("held", "gone"), [((70, 40), [1]), ((50, 50, 10), []), ((70, 30), [])])
+def test_only_a_large_share_of_an_exceeded_room_is_disconnected_at_once(monkeypatch, held, gone):
+    room, ports = Room(100), []
+    monkeypatch.setattr(sockets, "disconnect", lambda client, _: ports.append(client[1]))
+    traffic = {}
+    for port, size_bytes in enumerate(held, 1):
+        Claim(room, peer := f"ipv4:127.0.0.1:{port}", awaits_peer=True).set(size_bytes)
+        traffic[sockets.address_of(peer)] = sockets.Traffic(descriptor=-1, sent_bytes=0, received_bytes=0)
+    evictions.Evictions(budget.Budget(), ())._evict_holders([room], traffic)
+    assert ports == gone
 
 
 async def test_a_call_that_gets_no_room_in_time_is_rejected_before_its_deadline(monkeypatch):
