@@ -3,11 +3,11 @@
 When Python collects the last channel, call or server, gRPC waits for all operations, also for cancelled ones. Very
 rarely, that wait does not end. An error ends it with a warning, and gRPC starts a new poller for the next channel.
 
-gRPC also closes the socket of its poller. If the loop has just selected that socket, it then raises ValueError, unless
-it knows the socket by number.
-
-A channel that lives forever would avoid both. But the loop of BlockingClient would then handle events of all later
+A channel that lives forever would avoid the wait. But the loop of BlockingClient would then handle events of all later
 tests, and change their order.
+
+After the wait, gRPC closes its poller's socket. A loop that has just selected that socket raises ValueError, unless the
+socket was registered by file descriptor.
 """
 
 import asyncio
@@ -33,10 +33,10 @@ def _join_with_limit(thread: threading.Thread, timeout: float | None = None) -> 
         raise TimeoutError(f"gRPC's poller did not end within {MAX_SECONDS:g} s; open operations: {operations}")
 
 
-def _add_reader_by_number(loop, file, *callback):
+def _add_reader_by_descriptor(loop, file, *callback):
     _add_reader(loop, file.fileno() if isinstance(file, socket.socket) else file, *callback)
 
 
 def pytest_configure() -> None:
     threading.Thread.join = _join_with_limit
-    asyncio.SelectorEventLoop.add_reader = _add_reader_by_number
+    asyncio.SelectorEventLoop.add_reader = _add_reader_by_descriptor

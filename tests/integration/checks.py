@@ -54,8 +54,8 @@ def assert_no_alarm(folder: Path) -> None:
     assert [line for line in lines if isinstance(events.read(line)[1], events.DataDiffers | events.DataCorrupt)] == []
 
 
-def print_endings(folder: Path) -> None:
-    """Print how the last masters have ended, and what was logged before. pytest shows that if the test has failed."""
+def print_exits(folder: Path) -> None:
+    """Print how the last masters exited, and what was logged before. pytest shows that if the test has failed."""
     for log in sorted(folder.glob("h*.log")):
         lines = log.read_text(errors="replace").splitlines()
         ends = [number for number, line in enumerate(lines, 1) if isinstance(events.read(line)[1], events.Ended)]

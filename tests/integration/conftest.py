@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.integration.checks import assert_no_alarm, print_endings
+from tests.integration.checks import assert_no_alarm, print_exits
 from tests.integration.options import with_defaults
 from tinysns.domain.advice import Place
 from tinysns.local.local_cluster import LocalCluster
@@ -25,7 +25,7 @@ def make_service(tmp_path: Path) -> Iterator[Callable[..., LocalCluster]]:
             return stack.enter_context(LocalCluster(tmp_path, hosts, **with_defaults(options)))
 
         yield make
-        print_endings(tmp_path)
+        print_exits(tmp_path)
     assert_no_alarm(tmp_path)
 
 
@@ -47,7 +47,7 @@ async def service(_shared_service: LocalCluster) -> AsyncIterator[LocalCluster]:
     _shared_service.start()
     await _shared_service.ready()
     yield _shared_service
-    print_endings(_shared_service.folder)
+    print_exits(_shared_service.folder)
     _shared_service.check_processes()
 
 

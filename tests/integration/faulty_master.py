@@ -113,7 +113,7 @@ class _Node:
 
     def propose(self, commands: Sequence[bytes]) -> None:
         self._node.propose(commands)
-        read = (read_command(sns_pb2.Command.FromString(data)) for data in commands)  # None for a tick
+        read = (read_command(sns_pb2.Command.FromString(data)) for data in commands)  # None if it is no write
         asked = [c for c in read if c and self._fault.asks_for("proposed", [c])]
         if asked:
             time.sleep(random.uniform(0, 0.004))  # how far it gets by then is chance
