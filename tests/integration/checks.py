@@ -80,11 +80,13 @@ async def status_of(service: LocalCluster, name: str) -> master_pb2.MasterStatus
     return await waiting.until(lambda: service.master_status(name), f"{name} starts", 120, pause_seconds=0.05)
 
 
-async def reported_deletions(client: Client, user: str, after_position: int, master: str) -> list[tuple[str, int]]:
-    """Return author and position of the deletions that a resumed timeline gets, sorted. It must get at least one."""
+async def reported_deletions(
+    client: Client, user: str, after_position: int, master: str, at_least: int = 1
+) -> list[tuple[str, int]]:
+    """Return author and position of the deletions that a resumed timeline gets, sorted."""
     found = set[tuple[str, int]]()
     async with client.timeline(user, after_position, only=(master,), deletions=True) as timeline:
-        while post := await timeline.get(0.1 if found else 60):  # stored deletions arrive in one message
+        while post := await timeline.get(60 if len(found) < at_least else 0.1):  # they can take several messages
             if post.deleted:
                 found.add((post.author, post.position))
     return sorted(found)

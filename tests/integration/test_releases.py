@@ -102,8 +102,8 @@ async def check_reads(service: LocalCluster, client: Client, release: str, *dele
         assert await client.get_post(author, position) is None
     for one in details.resumed:
         wanted = sorted([*one.deletions, *((post.author, post.position) for post in deleted_since)])
-        found = await asyncio.gather(*(reported_deletions(client, one.user, one.after_position, m) for m in masters))
-        assert found == [wanted] * len(masters)
+        reads = (reported_deletions(client, one.user, one.after_position, m, len(wanted)) for m in masters)
+        assert await asyncio.gather(*reads) == [wanted] * len(masters)
 
 
 async def check_states(service: LocalCluster, details: releases.Details, level: int | None) -> None:
