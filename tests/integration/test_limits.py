@@ -34,7 +34,13 @@ def memory_bytes(service: LocalCluster, process: str) -> int:
 
 
 @at_both_ports
-async def test_thousands_of_logins_at_once_all_succeed(service: LocalCluster, process: str, tag: str) -> None:
+async def test_thousands_of_logins_at_once_all_succeed(
+    make_service: Callable[..., LocalCluster], process: str, tag: str
+) -> None:
+    # As in a deploy, a master sheds late calls unless routers send course clients to it.
+    service = make_service(1, settings={"master": {"sheds_late_calls": process == "router"}})
+    service.start()
+    await service.ready()
     async with plain_channel(address_of(service, process)) as channel:
         await channel.channel_ready()
         calls = [CourseClient(channel).call("Login", f"{tag}{n}", timeout=300) for n in range(CLIENTS)]
