@@ -94,7 +94,8 @@ CASES = (
         DATA,
         DATA,
         bugs.store_other_time,
-        r"at log entry \d+ .*: h1, h3 / h2(; h2 reported different data in the table posts)?$",
+        # While the third voter is down, h2 and the other one each report a dispute.
+        r"at log entry \d+ .*: h1, h3 / h2(; (h2|h1, h2|h2, h3) reported different data in the table posts)?$",
         may_also_break=(PROCESSES,),  # in a slow run, the masters' own comparison has time to stop h2 from serving
     ),
     Case(
