@@ -12,8 +12,7 @@ from tests.waiting import until
 from tinysns.runtime.single_flight import SingleFlight
 from tinysns.service import course_backend, v1
 from tinysns.service.reads import queries, query_runner
-from tinysns.service.reads.queries import in_pieces
-from tinysns.storage.lookups import Lookups
+from tinysns.service.reads.queries import Queries, in_pieces
 from tinysns.wire.v1 import sns_pb2 as v1_pb2
 
 
@@ -60,17 +59,27 @@ def long_queries(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("long_queries")
 async def test_many_concurrent_lists_cost_two_reads(master: Member, monkeypatch: pytest.MonkeyPatch) -> None:
-    read, users = list[int](), Lookups.users
+    callers, reads, users, run = 0, 0, Queries.users, Queries.run
 
-    def counted(self: Lookups, max_bytes: int) -> tuple[str, ...] | None:
-        read.append(max_bytes)
-        return users(self, max_bytes)
+    async def counted(self: Queries) -> bytes | None:
+        nonlocal callers
+        callers += 1
+        return await users(self)
 
-    monkeypatch.setattr(Lookups, "users", counted)
+    async def held(self: Queries, query: Callable[..., object], *arguments: object) -> object:
+        """On a busy machine, each read could otherwise end before the next call arrives."""
+        nonlocal reads
+        if query is queries._serialised_users:
+            reads += 1
+            await until(lambda: callers == 40)
+        return await run(self, query, *arguments)
+
     await master.login("ann", "bob")
+    monkeypatch.setattr(Queries, "users", counted)
+    monkeypatch.setattr(Queries, "run", held)
     replies = await asyncio.gather(*(master.course.call("List", "ann") for _ in range(40)))
     assert all(list(reply.all_users) == ["ann", "bob"] for reply in replies)
-    assert len(read) < 40
+    assert 1 <= reads <= 2
 
 
 @pytest.mark.usefixtures("long_queries")
