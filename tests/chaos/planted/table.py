@@ -43,6 +43,7 @@ class Case:
     plan: Plan = KILL_STANDBY
     options: str = ""
     may_also_break: tuple[str, ...] = ()  # no other line may be broken
+    may_blame: tuple[str, ...] = ()  # the masters may find the data of no other host wrong
 
 
 _ENDED = rf"the {{kind}} of {{host}} \(pid {{pid}}\) ended.*{bugs.LAST_WORDS}"
@@ -94,9 +95,10 @@ CASES = (
         DATA,
         DATA,
         bugs.store_other_time,
-        # While the third voter is down, h2 and the other one each report a dispute.
-        r"at log entry \d+ .*: h1, h3 / h2(; (h2|h1, h2|h2, h3) reported different data in the table posts)?$",
+        # While a voter is down, the others report a dispute, which blames none of them.
+        r"at log entry \d+ .*: h1, h3 / h2(; h\d(, h\d)* reported different data in the table posts)?$",
         may_also_break=(PROCESSES,),  # in a slow run, the masters' own comparison has time to stop h2 from serving
+        may_blame=("h2",),
     ),
     Case(
         PROCESSES,

@@ -12,11 +12,13 @@ from typing import Any
 
 import pytest
 
+from chaos.records.journal import read_journal
 from chaos.records.load import LIGHTEST, STOPPED_SECONDS
 from chaos.records.plan import Plan
 from tests.chaos.planted import bugs
 from tests.chaos.planted.planting import cluster_with
 from tests.chaos.planted.table import CASES, KILL_LEADER, Case, plan
+from tinysns.domain.events import DataDiffers
 from tinysns.local.local_cluster import LocalCluster, until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.minutes]
@@ -85,6 +87,9 @@ def test_a_planted_bug_breaks_its_line_which_names_the_evidence(case: Case, fold
     assert re.search(evidence, result.problems.get(case.line, ""), re.DOTALL)
     assert _words(f"broken {case.line}: {result.problems[case.line]}") in _words(result.printed)
     assert result.problems.keys() <= {case.line, *case.may_also_break}
+    events = [entry.event for entry in read_journal(folder / bugs.RUNS / "latest")]
+    assert any(events), "the run has no journal"
+    assert {event.host for event in events if isinstance(event, DataDiffers) and event.host} <= {*case.may_blame}
 
 
 def test_without_a_bug_every_line_holds(folder: Path) -> None:
