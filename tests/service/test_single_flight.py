@@ -67,7 +67,7 @@ async def test_many_concurrent_lists_cost_two_reads(master: Member, monkeypatch:
         return await users(self)
 
     async def held(self: Queries, query: Callable[..., object], *arguments: object) -> object:
-        """On a busy machine, each read could otherwise end before the next call arrives."""
+        """Hold the read until all callers have arrived, because on a busy machine it could end before the next call."""
         nonlocal reads
         if query is queries._serialised_users:
             reads += 1

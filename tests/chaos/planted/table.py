@@ -43,7 +43,7 @@ class Case:
     plan: Plan = KILL_STANDBY
     options: str = ""
     may_also_break: tuple[str, ...] = ()  # no other line may be broken
-    may_blame: tuple[str, ...] = ()  # the masters may find the data of no other host wrong
+    may_blame: tuple[str, ...] = ()  # the only hosts whose data the masters may report as wrong
 
 
 _ENDED = rf"the {{kind}} of {{host}} \(pid {{pid}}\) ended.*{bugs.LAST_WORDS}"
@@ -95,7 +95,7 @@ CASES = (
         DATA,
         DATA,
         bugs.store_other_time,
-        # While a voter is down, the others report a dispute, which blames none of them.
+        # While h1 or h3 is down, the other two report a dispute, which blames neither.
         r"at log entry \d+ .*: h1, h3 / h2(; h\d(, h\d)* reported different data in the table posts)?$",
         may_also_break=(PROCESSES,),  # in a slow run, the masters' own comparison has time to stop h2 from serving
         may_blame=("h2",),
