@@ -199,7 +199,7 @@ def test_a_master_in_disk_wait_is_not_replaced_before_it_has_ended() -> None:
     story = Story().serving().pass_time(20).pass_time(10, heartbeats=False)
     assert story.does(Kill)
     story.pass_time(10)
-    assert "waits for its disk" in sentences(story.actions)
+    assert "waits for its disk or for a processor" in sentences(story.actions)
     assert story.watch.state == "stuck"
     story.pass_time(1000)
     assert not story.does(Start)
@@ -251,7 +251,7 @@ def test_a_stop_does_not_wait_for_a_disk_that_does_not_come_back() -> None:
     story = Story().serving()
     story.feed(StopRequested(story.now)).pass_time(20).pass_time(20)
     assert story.does(Finish)
-    assert "waits for its disk" in sentences(story.actions)
+    assert "waits for its disk or for a processor" in sentences(story.actions)
 
 
 def test_a_busy_master_is_logged_once_and_killed_only_when_stuck() -> None:

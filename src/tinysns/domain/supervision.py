@@ -3,7 +3,7 @@
 `step` takes the watch and an event, and returns the new watch and the actions to take. In any order of events:
 
 - At most one master runs. `Start` is requested only while no master is known to run. If a master survives SIGKILL
-  because it waits for its disk, no other one starts until it has ended.
+  because it waits for its disk or for a processor, no other one starts until it has ended.
 - If a master ends after it served for SETTLED_SECONDS, it is restarted after the configured delay only. If it never
   served, the time since its start counts. If it ends sooner, it may be in a crash loop, and the slave backs off.
 - A master without heartbeats is killed, except if the slave itself was suspended. A busy master still sends heartbeats,
@@ -32,7 +32,7 @@ from tinysns.domain.events import Ended
 SETTLED_SECONDS = 10.0
 # The delays before a restart after one crash, two crashes, ... in a row.
 BACK_OFF_SECONDS = (0.0, 0.1, 0.5, 1.0, 2.0, 5.0)
-KILL_SECONDS = 1.0  # the kernel ends a killed process within this time, unless the process waits for a disk
+KILL_SECONDS = 1.0  # the kernel ends a killed process within this time, unless it waits for a disk or a processor
 _CRASH_SIGNALS = ("SIGABRT", "SIGBUS", "SIGFPE", "SIGILL", "SIGSEGV", "SIGSYS")
 
 
@@ -277,8 +277,8 @@ def _start(watch: Watch) -> Outcome:
 
 def _stuck(watch: Watch) -> Outcome:
     sentence = (
-        f"the master (pid {watch.pid}) is still there {KILL_SECONDS:g} s after SIGKILL: it waits for its disk;"
-        " the next master starts when it has ended"
+        f"the master (pid {watch.pid}) is still there {KILL_SECONDS:g} s after SIGKILL:"
+        " it waits for its disk or for a processor; the next master starts when it has ended"
     )
     log = Log(sentence, bad=True)
     if watch.stop_by is not None:

@@ -122,5 +122,6 @@ def _end(runtime: Path, stop_seconds: float) -> int:
             return 0
         if select.select([holder.pidfd], [], [], seconds)[0]:
             return 0
-    journal.write(Priority.ERROR, f"the master, pid {holder.pid}, survived SIGKILL: it ends when its disk responds")
+    cause = "it waits for its disk or for a processor, and exits when it can run"
+    journal.write(Priority.ERROR, f"the master, pid {holder.pid}, survived SIGKILL: {cause}")
     return 1
